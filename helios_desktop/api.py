@@ -163,8 +163,9 @@ async def connect(
 ) -> AsyncIterator[Cluster]:
     """Connect to a cluster and monitor it for the duration of the context.
 
-    Entering the context waits until the cluster's health is known, but at most `SETTLE_S` after the first status
-    message. If the cluster is down, its health is unknown and `health.detail` describes the state of each address.
+    Entering the context waits until the cluster's health is known. Once the first status message has arrived, the wait
+    is limited to `SETTLE_S` seconds. If the cluster is down, its health is unknown and `health.detail` describes the
+    state of each address.
 
     Args:
         source: An address such as localhost:8080, a comma-separated list of addresses, or the name of a saved cluster.

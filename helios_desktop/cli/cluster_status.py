@@ -21,7 +21,7 @@ _COLUMNS: Final[dict[str, NodeValue[Any]]] = {
 }
 """The node table's value columns, by JSON key."""
 _WARM_UP_NS: Final = 6 * NS
-"""Maximum time after connecting to wait for latency samples and for evidence that writes succeed.
+"""Maximum wait for latency samples and for evidence that writes succeed, counted from when the connection opens.
 
 Neither is available from a gateway's first status message. Detecting writes takes a second message, which arrives 5 s
 later.
@@ -40,7 +40,7 @@ class ClusterStatus:
 
     Args:
         state: The monitor's state.
-        since_ns: Addresses that have sent no status after this time are listed in `silent_addresses`.
+        since_ns: Cutoff time. An address is listed in `silent_addresses` until it sends a status newer than this.
 
     Attributes:
         health: The cluster's health.

@@ -43,8 +43,8 @@ def warn_of_unknown_types(types: frozenset[str] | None, err: TextIO, *, is_live:
 def line_stream(out: TextIO, *, as_json: bool, colour: bool, is_raw: bool = False) -> TextIO:
     """Return the stream to write event lines to.
 
-    `out` escapes control characters, which would alter coloured or raw output. In those cases, return the underlying
-    stream instead.
+    This is normally `out`. Coloured and raw output use the underlying stream, because `out` would escape their control
+    characters.
     """
     return unescaped(out) if is_raw or (colour and not as_json) else out
 
@@ -107,6 +107,6 @@ def _coloured(text: str, colour: str) -> str:
 def _escape_number_signs(text: str) -> str:
     """Replace no-break spaces and Unicode minus signs in JSON text with escape sequences.
 
-    The output stream would otherwise substitute other characters for them, and so alter the server's data.
+    The output stream replaces these characters if they are unescaped, which would alter the server's data.
     """
     return text.replace("\xa0", "\\u00a0").replace("\u2212", "\\u2212")

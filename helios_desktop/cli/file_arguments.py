@@ -36,7 +36,10 @@ def single_recording(names: Sequence[str]) -> Path:
 
 
 def recording_argument(callback: Callback) -> Callback:
-    """Add the argument RECORDING | CLUSTER to an async command, and pass the file's path as `recording`."""
+    """Add the `RECORDING | CLUSTER` argument to an async command.
+
+    The command receives a path as `recording`: either the given file or the named cluster's journal.
+    """
 
     @wraps(callback)
     async def with_recording(files: Sequence[str], **values: Any) -> Any:

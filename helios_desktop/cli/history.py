@@ -22,8 +22,8 @@ def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
     `name` is a saved cluster's name or a list of addresses. Returns None if the cluster has no recorded history.
 
     Raises:
-        CommandError: The cluster's journal is unreadable, or a journal that is too damaged to identify could be this
-            cluster's.
+        CommandError: The cluster's journal is unreadable. Also raised if a damaged journal cannot be identified and
+            might belong to this cluster.
     """
     from helios_desktop.core.monitor import journal_lookup  # noqa: PLC0415 - numpy would delay --help
 
@@ -58,7 +58,7 @@ def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
 
 
 def resolve_history(name: str, zone: tzinfo | None, *, is_required: bool, live_hint: str) -> Path | None:
-    """Return the cluster's journal path, or None if the command should connect to the live cluster instead.
+    """Return the cluster's journal path, or None if it has no history and the command should connect instead.
 
     Args:
         name: A saved cluster's name, or addresses.

@@ -55,7 +55,11 @@ _EXIT_CODES: Final = {
 
 @dataclass(frozen=True)
 class LiveCluster:
-    """A live cluster's configuration, clock and monitor factory. The factory takes an optional journal appender."""
+    """The configuration, clock and monitor factory for a live cluster.
+
+    Attributes:
+        make_monitor: Creates a monitor that records to the given journal appender, if any.
+    """
 
     config: ClusterConfig
     now_ns: Callable[[], int]
@@ -200,7 +204,8 @@ class MonitorRunner:
     def _handle_refusals(self) -> None:
         """Report connection failures that need user action, without repeating earlier reports.
 
-        Stop the command if every server has rejected the credentials and there is no way to reload them.
+        Stop the command if every server has rejected the credentials and the configuration has no `read_credentials`
+        callback to supply new ones.
         """
         observers = self._monitor.state.active_observers
         for observer in observers:
@@ -298,8 +303,8 @@ async def print_live(
 ) -> int:
     """Run `monitor` with a listener that prints to `out`, and return the exit code.
 
-    Fails if a connection error requires user action, or no status arrives within `for_s`. If `prints_summary` is set,
-    message counts are written to `err` at the end.
+    The exit code is non-zero if a connection error requires user action, or if no status arrives within `for_s`
+    seconds. If `prints_summary` is set, message counts are written to `err` at the end.
     """
     runner = MonitorRunner(monitor, partial(print_message, err), on_connected)
     output = Output(out, runner.stop)

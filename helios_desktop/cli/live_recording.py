@@ -109,7 +109,8 @@ async def record_live(
         retries_new_addresses: Whether to keep retrying an address that has never worked; see `MonitorRunner`.
 
     Raises:
-        CommandError: The file cannot be written, or the first connection fails. The new file is removed.
+        CommandError: The file cannot be written, or the first connection fails for a reason other than an outage. The
+            new file is removed.
     """
     appender = await create_recording(path, cluster.config, cluster.now_ns(), hint)
     monitor = cluster.make_monitor(appender)

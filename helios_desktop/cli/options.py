@@ -139,7 +139,10 @@ def names(example: str) -> Callable[[str], frozenset[str]]:
 
 
 def out(help_text: str, *, allows_dash: bool = False) -> Decorator:
-    """Return the `--out FILE` option, passed as `path`. If `allows_dash` is set, "-" selects stdout."""
+    """Return a decorator that adds `--out FILE`. The command receives the value as `path`.
+
+    If `allows_dash` is set, "-" selects stdout. Otherwise, "-" is rejected.
+    """
 
     def refuse_dash(context: click.Context, _option: click.Parameter, path: Path) -> Path:
         if path == STANDARD_OUTPUT and not (allows_dash or context.resilient_parsing):

@@ -73,7 +73,7 @@ def _write(stream: TextIO, lines: Iterable[str]) -> CommandResult | None:
 
 
 def json_text(value: object, stream: TextIO) -> str:
-    """Return the value as one line of JSON, with only ASCII characters if the stream is not UTF-8."""
+    """Encode `value` as one line of JSON. Non-ASCII characters are escaped unless `stream` uses UTF-8."""
     text = msgspec.json.encode(value).decode()
     return text if is_utf_8(stream) else json.dumps(msgspec.json.decode(text))
 

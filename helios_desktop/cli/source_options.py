@@ -77,13 +77,16 @@ class ResolvedSource:
         is_required: bool = False,
         live_hint: str = "to record from now on, use --for 60",
     ) -> "tuple[ResolvedSource, TimeRange]":
-        """Replace a cluster source with its recorded history, unless `--for` requests live data.
+        """Select the cluster's recorded history as the source, unless `--for` requests live data.
 
-        A cluster without history normally stays a live source. If `is_required` is set or a time range is given,
-        `CommandError` is raised instead, with `live_hint` as advice. See `resolve_history` for other errors.
+        Relative times such as `12h` count back from now, not from the end of the history.
 
         Returns:
-            The source and time range. Relative times such as `12h` count back from now, not from the history's end.
+            A new source and time range. The originals are returned if `--for` was given or there is no history.
+
+        Raises:
+            CommandError: There is no history, but `is_required` is set or a time range was given. The message includes
+                `live_hint`. See `resolve_history` for other causes.
         """
         if not self.cluster.name or for_s is not None:
             return self, bounds
@@ -99,7 +102,10 @@ class ResolvedSource:
         return ResolvedSource(recording=path), TimeRange(from_now(bounds.since), from_now(bounds.until))
 
     def check_times(self, bounds: TimeRange, for_s: float | None) -> None:
-        """Raise `click.UsageError` for a time range with a live cluster, or `--for` with a recording."""
+        """Raise `click.UsageError` if a time option does not apply to this source.
+
+        `--since` and `--until` require a recording. `--for` requires a live cluster.
+        """
         if self.recording is None and not bounds.is_open:
             raise click.UsageError("--since and --until work only with recorded data; for a live cluster use --for.")
         if self.recording is not None and for_s is not None:

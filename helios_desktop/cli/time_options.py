@@ -44,7 +44,10 @@ WHOLE_RECORDING: Final = TimeRange()
 
 
 def instant(text: str) -> Instant:
-    """Parse a timestamp (`2024-01-15T10:30:00Z`), a time of day (`10:30`) or an offset from the end (`30m`, `-30m`)."""
+    """Parse a `--since` or `--until` value. Raises `click.BadParameter`.
+
+    Accepts a timestamp (`2024-01-15T10:30:00Z`), a time of day (`10:30`) or a relative time (`30m`, `-30m`).
+    """
     try:
         return parse_instant(text)
     except TimeParseError as error:
@@ -54,7 +57,7 @@ def instant(text: str) -> Instant:
 def resolve_and_report(given: Instant, first_ns: int, last_ns: int, zone: tzinfo | None) -> int:
     """Convert a parsed time to a timestamp with `resolve`.
 
-    If the user gave no time zone, print the date and zone that were assumed to stderr.
+    If the user gave no time zone, report the assumed date and zone on stderr.
     """
     at_ns = resolve(given, first_ns, last_ns, zone)
     if isinstance(given, TimeOfDay | DateAndTime):
@@ -89,12 +92,12 @@ def seconds(text: str) -> float:
 
 
 def for_s(help_text: str) -> Decorator:
-    """Return the `--for S` option, passed as `for_s` (None if omitted)."""
+    """Return a decorator that adds `--for S`. The command receives the value as `for_s` (None if omitted)."""
     return click.option("--for", "for_s", metavar="S", type=seconds, help=help_text)
 
 
 def utc(help_text: str) -> Decorator:
-    """Return the `--utc` option, passed as `zone` (None for local time)."""
+    """Return a decorator that adds `--utc`. The command receives `zone`, which is UTC or None for local time."""
 
     def zone(_context: click.Context, _option: click.Parameter, is_utc: bool) -> tzinfo | None:
         return UTC if is_utc else None

@@ -78,7 +78,7 @@ async def run_tour(options: DemoOptions, *, qt_problem: str, out: TextIO, err: T
 
 
 def _prepare_output() -> tuple[Path, Path]:
-    """Return the paths of the timeline and the screenshot, after removing the files of an earlier run."""
+    """Create the output folder, delete the previous run's files, and return the timeline and screenshot paths."""
     paths = OUTPUT_FOLDER / "timeline.csv", OUTPUT_FOLDER / "window.png"
     try:
         OUTPUT_FOLDER.mkdir(parents=True, exist_ok=True)
@@ -169,7 +169,7 @@ def _row_line(row: Row) -> str:
 
 
 def _is_replicating(state: ClusterState) -> bool:
-    """Return whether each running follower is in the leader's term, and the leader has measured its latency."""
+    """Return whether every running follower is in the leader's term and has a latency measurement."""
     status = ClusterStatus(state)
     followers = [context.node for context in status.nodes if context.member.role is Role.FOLLOWER]
     return all(node.term == status.health.term and node.latency is not None for node in followers)

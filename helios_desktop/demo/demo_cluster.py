@@ -22,8 +22,8 @@ class DemoOptions:
         seed: Simulation seed, or None to pick one at random.
         speed: Simulated seconds per real second, 1 to 50.
         has_random_faults: Whether nodes join, crash and transfer leadership at random.
-        has_past: Whether to seed about five minutes of history. The cluster stays paused until the first monitor has
-            consumed that history.
+        has_past: Whether to generate about five minutes of history. The cluster stays paused until the first monitor
+            has consumed that history.
     """
 
     nodes: int = 3

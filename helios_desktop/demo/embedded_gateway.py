@@ -23,7 +23,7 @@ class EmbeddedGateway:
         username: The name of the only account, which is an admin.
         password: The account's randomly generated password.
         members: Returns the names of the current nodes, running or not.
-        past: The seeded history, or None if none was requested.
+        past: The generated history, or None if none was requested.
     """
 
     url: str
@@ -49,7 +49,7 @@ async def embedded_gateway(
         seed: Simulation seed, or None to pick one at random.
         has_random_faults: Whether nodes join, crash and transfer leadership at random.
         speed: Simulated seconds per real second.
-        has_past: Whether to seed about five minutes of history. The simulation stays paused until the caller has
+        has_past: Whether to generate about five minutes of history. The simulation stays paused until the caller has
             exhausted `EmbeddedGateway.past.observations`.
 
     Yields:

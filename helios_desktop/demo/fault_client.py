@@ -15,7 +15,11 @@ from helios_protocol.messages import Malformed
 from helios_system.sockets import client_socket
 
 FAULT_TIMEOUT_S: Final = 60.0
-"""HTTP request timeout. It is long because the gateway runs in-process, so a delay only means a busy machine."""
+"""Timeout for HTTP requests to the demo gateway.
+
+The timeout is generous because the gateway runs in this process. A slow response indicates a busy machine, not a
+failure.
+"""
 
 
 @dataclass

@@ -59,7 +59,10 @@ class SimulationObserver:
         )
 
     def disconnect(self) -> None:
-        """Stop forwarding each node's events until the next `send_status` for it. No disconnection is reported."""
+        """Stop forwarding all nodes' events, without reporting a disconnection.
+
+        Call `send_status` to resume forwarding for a node.
+        """
         self._nodes.clear()
 
     def _on_notice(self, notice: Notice) -> None:

@@ -27,7 +27,10 @@ _TICK_AT_S: Final = 2
 """Offset of the tick within each period."""
 _UPTIME_PERIOD_S: Final = 10
 _SETTLED_S: Final = 10
-"""Time on either side of the crash and the restart in which ticks occur every second, not every `_PERIOD_S`."""
+"""Length of the frequent-tick window on each side of the leader's crash and restart.
+
+Within this window, ticks occur every second instead of every `_PERIOD_S`.
+"""
 
 
 class DemoHistory:

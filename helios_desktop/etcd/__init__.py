@@ -1,4 +1,4 @@
 """The etcd plugin: live connections (`live/`), `rules/` and `advice/`.
 
-It builds on the core, which never imports it. `plugin.py` is its only entry point.
+The plugin imports `helios_desktop.core`, never the reverse. `plugin.py` is the only entry point.
 """

@@ -1,6 +1,6 @@
 """Default ports, certificate paths and log locations of etcd distributions such as kubeadm and k3s.
 
-The values come from each distribution's source code. See `docs/how-to/kubernetes.md` for which were tested.
+The values come from each distribution's source code. `docs/how-to/kubernetes.md` lists the tested distributions.
 """
 
 import shlex
@@ -118,9 +118,14 @@ _LAST_LINES: Final = 500
 
 
 def log_placeholders(ca_file: str, period: str) -> dict[str, str]:
-    """Return the values for the `{log}`, `{whole_log}` and `{unit}` command placeholders, where they apply.
+    """Return the values for the `{log}`, `{whole_log}` and `{unit}` command placeholders.
 
-    The distribution is identified by its `ca_file`. If none matches, etcd is assumed to run as the systemd unit `etcd`.
+    Unavailable values are omitted. For example, there is no `unit` if etcd runs in a container.
+
+    Args:
+        ca_file: The CA path, which identifies the distribution. If the path is unknown, etcd is assumed to run as the
+            systemd unit `etcd`.
+        period: Shell-quoted journalctl options that select the time range for `{log}`.
     """
     found = next((distribution for distribution in DISTRIBUTIONS if distribution.ca_file == ca_file), _PACKAGE)
     programs: dict[str, str] = {}

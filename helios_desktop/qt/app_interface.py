@@ -49,7 +49,7 @@ class AppInterface(Protocol):
         """Stop monitoring a cluster and notify the user."""
 
     async def open_recording(self, path: Path) -> None:
-        """Load and show a recording, unless the user cancels. The live cluster is still monitored.
+        """Load and show a recording, unless the user cancels. Open clusters continue to be monitored.
 
         Raises:
             RecordingError: The file cannot be read.

@@ -57,7 +57,7 @@ class JournalQueries:
 
 
 async def read_journal(path: Path, query: Callable[[JournalReader], T]) -> T | None:
-    """Run a query in a thread. Cancelling the task interrupts it.
+    """Run a query in a thread. Cancelling the calling task interrupts the query.
 
     Args:
         path: A journal or a recording, which is open only during the query.

@@ -1,6 +1,7 @@
 """Headless self-test of the GUI event loop, used by the `doctor` command.
 
-qasync overrides private methods of asyncio, so a new Python can break its sockets while everything else still works.
+qasync overrides private methods of asyncio, so a new Python version can break socket I/O while everything else still
+works.
 """
 
 import asyncio
@@ -18,7 +19,7 @@ _TIMEOUT_S: Final = 10.0
 def check_loop() -> None:
     """Check that sockets work on the Qt event loop by sending a line of text over a loopback connection.
 
-    No other event loop may be running in this thread.
+    Do not call this while another event loop is running in the same thread.
 
     Raises:
         OSError: Loopback connections are not allowed, or the line did not arrive in time.

@@ -109,7 +109,10 @@ class NavigationState:
         return replace(self, shown=shown)
 
     def with_time(self, at_ns: EpochNs | None, present_ns: EpochNs) -> Self:
-        """Select a time, clamped to `present_ns`, and pan any zoomed range to include it. Pass None to go live."""
+        """Select a time, or return to the live view if `at_ns` is None.
+
+        Times after `present_ns` are clamped. A zoomed range is panned to include the selected time.
+        """
         if at_ns is None:
             return replace(self, at_ns=None, paused_ns=None)
         at_ns = min(at_ns, present_ns)
@@ -184,7 +187,9 @@ class NavigationState:
 
 
 def clamp_range(range_s: RangeS, limits_s: RangeS) -> RangeS:
-    """Shift a time range into `limits_s`, shrinking it only if it does not fit, and never below `MIN_RANGE_S`.
+    """Shift a time range so that it lies within `limits_s`.
+
+    A range that does not fit is shortened. The result is always at least `MIN_RANGE_S` long.
 
     Args:
         range_s: Start and end, in seconds since the epoch.

@@ -106,9 +106,10 @@ def with_file(shown: TopLevelView, replay: Replay, path: Path) -> TopLevelView:
 
 
 def with_open_clusters(shown: TopLevelView, clusters: Sequence[OpenCluster]) -> TopLevelView:
-    """Return the view after the open clusters have changed to `clusters`.
+    """Return the view to show after the list of open clusters has changed.
 
-    If the live cluster was closed, or there is none, the first cluster with a monitor takes its place.
+    The current live cluster is kept if it is still in `clusters`. Otherwise, the first cluster that has a monitor
+    becomes the live cluster.
     """
     content = content_of(shown)
     before = live_of(shown)

@@ -16,9 +16,9 @@ from helios_protocol.message_types import PERIODIC_TYPES
 FRAME_MS: Final = 100
 QUIET_MS: Final = 200
 COALESCE_MS: Final = 80
-"""Delay before a requested refresh if the previous refresh was more than `QUIET_MS` ago.
+"""Delay that lets a single refresh handle a whole burst of messages.
 
-The delay lets a single refresh handle a whole burst of messages.
+Applies only if the previous refresh was more than `QUIET_MS` ago.
 """
 AGE_MS: Final = 1040
 """Refresh interval when no messages arrive, so that the displayed age of the data keeps advancing.
@@ -26,7 +26,10 @@ AGE_MS: Final = 1040
 Slightly longer than an idle cluster's one-second message interval, to avoid refreshing twice per message.
 """
 STABLE_MS: Final = 2_500
-"""Refresh interval for batching periodic messages while the cluster is stable."""
+"""Refresh interval while the cluster is stable.
+
+Routine messages (`PERIODIC_TYPES`) wait for this refresh instead of triggering their own.
+"""
 MAX_DEFERRED: Final = 40
 """Maximum number of periodic messages that may wait for the next scheduled refresh.
 
@@ -88,7 +91,11 @@ class RefreshThrottle(QObject):
         self._panels.append((panel, refresh))
 
     def on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
-        """Request a refresh if the observation needs one. Register this with the cluster's `listen` method."""
+        """Request a refresh for a new observation. Register this with the cluster's `listen` method.
+
+        Ticks without events are ignored. While the cluster is stable, up to `MAX_DEFERRED` periodic messages wait for
+        the next scheduled refresh instead.
+        """
         if self._is_requested:
             return
         if observation.kind is Kind.TICK and not events:
@@ -150,7 +157,7 @@ class RefreshThrottle(QObject):
         self._panels.clear()
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
-        """Update the panels when the window becomes visible, and stop while it is hidden."""
+        """Pause refreshing when the window is hidden or minimised, and resume when it is shown again."""
         if event.type() in {QEvent.Type.Show, QEvent.Type.Hide, QEvent.Type.WindowStateChange}:
             if self._is_visible():
                 self._age_timer.start(AGE_MS)

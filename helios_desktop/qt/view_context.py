@@ -71,7 +71,7 @@ class ViewContext(QObject):
     incident_changed = Signal()
     """Emitted when the displayed incident is switched or cleared."""
     description_changed = Signal()
-    """Emitted when `description` changes, which is every second for an ongoing incident."""
+    """Emitted when `description` changes. During an ongoing incident, this happens every second."""
 
     def __init__(self, theme: Theme, times: TimeStyle, settings: QSettings | None = None) -> None:
         super().__init__()
@@ -129,7 +129,7 @@ class ViewContext(QObject):
 
     @property
     def live(self) -> Monitor | None:
-        """The displayed cluster's monitor, even when viewing its history, or None for a recording."""
+        """The displayed cluster's monitor, or None for a recording. Selecting a past time does not affect it."""
         return self.navigator.live
 
     @property
@@ -140,7 +140,7 @@ class ViewContext(QObject):
 
     @property
     def demo(self) -> DemoAccess | None:
-        """Access to the demo gateway, or None unless the demo cluster is displayed."""
+        """Access to the demo gateway if the demo cluster is displayed, otherwise None."""
         cluster = self.navigator.cluster
         return None if cluster is None or self.live is None else cluster.demo
 
@@ -180,8 +180,8 @@ class ViewContext(QObject):
         """Set `description`, and emit `incident_changed` and `description_changed` as needed.
 
         Args:
-            description: The incident to display, or None. This is the incident that the user opened, falling back to
-                the incident named in the health headline.
+            description: The incident to display, or None. Pass the incident that the user opened. If there is none,
+                pass the incident from the health headline.
         """
         before = self.description
         self.description = description

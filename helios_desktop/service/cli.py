@@ -123,7 +123,10 @@ def command(context: click.Context, /, **options: Any) -> None:
 
 
 def _serve(options: Mapping[str, Any]) -> None:
-    """Serve until SIGINT or SIGTERM, or only print or check the configuration."""
+    """Run the service until SIGINT or SIGTERM.
+
+    With `--print-config` or `--check-config`, perform that action and return without serving.
+    """
     from helios_desktop.core.config.resolve import SourceOptions  # noqa: PLC0415 - slow
     from helios_desktop.plugins import register_plugins  # noqa: PLC0415 - slow
     from helios_desktop.service import service  # noqa: PLC0415 - slow

@@ -46,9 +46,9 @@ class Overview:
         rows: The initial incidents.
 
     Attributes:
-        unread: Path of a journal whose incidents have not been loaded yet, or None. The caller sets it, and the next
-            `rows` or `describe` call starts loading it in the background. This avoids reading the journal until someone
-            opens the web page.
+        unread: Path of a journal whose incidents have not been loaded yet, or None. Set by the caller. The next `rows`
+            or `describe` call loads the incidents in the background, so the journal is not read until someone opens the
+            web page.
     """
 
     def __init__(self, name: str, environment: str, rows: Iterable[IncidentRow] = ()) -> None:
@@ -87,9 +87,13 @@ class Overview:
             now_ns: The current time, used to evaluate health and compute ages.
 
         Returns:
-            An object with `cluster`, `environment`, `health`, `writes`, `headline`, `detail`, `since`, `age`,
-            `members`, `incidents` (at most `MAX_INCIDENTS`: open before closed, newest first), `advice` (the steps
-            for each of `incidents`) and `is_reading` (True while older incidents are loading).
+            An object with these keys:
+
+            - `cluster`, `environment` and `members`: The cluster and its nodes.
+            - `health`, `writes`, `headline`, `detail`, `since` and `age`: The current health.
+            - `incidents`: Up to `MAX_INCIDENTS` incidents, newest first, with open incidents at the top.
+            - `advice`: The recommended steps for each entry of `incidents`.
+            - `is_reading`: True while older incidents are loading.
         """
         rows, is_reading = self.rows()
         ongoing = {row.incident.key: row for row in open_rows(state, now_ns)}
@@ -202,7 +206,10 @@ class OverviewStream(Stream):
         return _PROTOCOL if _PROTOCOL in offered else ""
 
     def first_message(self) -> StreamMessage:
-        """Return the initial `overview` message for a new client, with the full `describe` result (possibly None)."""
+        """Return the initial `overview` message for a new client.
+
+        The payload is the full `describe` result, which is None if there is no data yet.
+        """
         self._advice = None
         return StreamMessage(self, "overview", self._describe())
 

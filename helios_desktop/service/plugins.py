@@ -13,6 +13,6 @@ PLUGINS: Final[list[Callable[[Config, Mapping[str, str], SourceOptions], Awaitab
 ]
 """Workload factories, tried in order.
 
-Each takes the configuration, secrets and connection options passed to `serve`. It returns None if the configuration
-does not apply to it, and may raise `SourceError`.
+Each takes the configuration, secrets and connection options passed to `serve`. A factory returns None if its workload
+is not configured. It raises `SourceError` if a configured source is unusable.
 """

@@ -70,7 +70,10 @@ class SystemdNotifier:
 
 
 def _watchdog_s(environment: Mapping[str, str]) -> float | None:
-    """Return the interval within which systemd expects WATCHDOG=1, or None (see sd_watchdog_enabled(3))."""
+    """Return systemd's watchdog timeout in seconds, or None if the watchdog is disabled for this process.
+
+    See sd_watchdog_enabled(3).
+    """
     interval_us = environment.get("WATCHDOG_USEC", "")
     if not (interval_us.isascii() and interval_us.isdigit() and int(interval_us)):
         return None
@@ -99,8 +102,8 @@ def access_rules(config: Config, metrics_token: str = "") -> AccessRules:
 class GatewayService:
     """Runs a gateway until it is stopped.
 
-    SIGTERM and SIGINT wait for clients to disconnect; a second signal stops immediately. SIGHUP reloads the
-    configuration and the certificate.
+    On SIGTERM or SIGINT, the service waits for clients to disconnect before stopping. A second signal stops it
+    immediately. SIGHUP reloads the configuration and the certificate.
 
     Args:
         gateway: A gateway that is not serving yet.

@@ -189,7 +189,10 @@ def _new_hash(name: str, password_file: Path | None) -> str:
 
 
 def _enter_password(name: str) -> str:
-    """Prompt for a password without echo, and ask for confirmation if it is valid."""
+    """Prompt for a password without echo, then ask the user to repeat it.
+
+    An invalid password is returned without the second prompt.
+    """
     if not sys.stdin.isatty():
         raise click.ClickException("cannot ask for the password without a terminal: use --password-file FILE")
     try:

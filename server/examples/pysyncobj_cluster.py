@@ -177,7 +177,8 @@ class Node:
     def state_changed(self, old: int, new: int) -> None:
         """Publish a role change. Called from PySyncObj's thread.
 
-        A new candidate has not incremented its term yet at this point, so the published term is one higher.
+        PySyncObj calls this before a new candidate increments its term, so the event reports the candidate's current
+        term plus one.
         """
         TimedTransport.by_address = {}  # round trips from an earlier leadership are obsolete
 
@@ -237,7 +238,10 @@ class Supervisor:
         self.should_start = True
 
     def check(self) -> None:
-        """Report nodes that have exited, and start stopped nodes if requested."""
+        """Report nodes that have exited.
+
+        On the first call, and after `request_start`, also start all nodes that are not running.
+        """
         should_start = self.should_start
         self.should_start = False
         for address, name in self.cluster.names.items():

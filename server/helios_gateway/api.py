@@ -47,7 +47,8 @@ class NodeGateway:
         admins: Passwords by username, for users who may monitor the node and revoke logins.
         viewers: Passwords by username, for read-only users.
         latency: Called every second while a client is connected. Returns None if nothing was measured. As a protocol
-            extension, it may include percentiles and `peers`, which gives each follower a line in the latency graph.
+            extension, the result can include percentiles and a `peers` key. With `peers`, the latency graph shows one
+            line per follower.
         uptime: Called every 10 s while a client is connected.
         host: The address to listen on. Non-loopback addresses require `tls` or `behind_proxy`.
         port: The port to listen on, or 0 to pick a free port.
@@ -101,7 +102,12 @@ class NodeGateway:
         self.url = ""
 
     def __enter__(self) -> Self:
-        """Start serving. Raises `OSError` if binding fails, or `ValueError` if a callback returns invalid keys."""
+        """Start the gateway thread and wait until it is serving.
+
+        Raises:
+            OSError: The port cannot be bound.
+            ValueError: A callback returned data with invalid keys.
+        """
         self._pid = os.getpid()
         started = Future[None]()
         threading.Thread(target=asyncio.run, args=(self._serve(started),), name="helios-gateway", daemon=True).start()
@@ -133,7 +139,8 @@ class NodeGateway:
 
         Args:
             message_type: A publishable type, such as "state_change". docs/how-to/own-node.md lists them.
-            data: The message's `data`, with the keys in the protocol docs. None deletes a metric; NaN deletes a gauge.
+            data: The message's `data`, with the keys in the protocol docs. To delete a metric, set its value to None. A
+                gauge is also deleted if its value is NaN.
 
         Raises:
             ValueError: The message type or a key is invalid. Nothing is sent.

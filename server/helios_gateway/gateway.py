@@ -99,7 +99,10 @@ def _counting(access: AccessPolicy, client_limits: ClientLimits) -> Middleware:
 
 @web.middleware
 async def _login_errors_in_json(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Convert login errors to `{"error": text}`, since the clients in the protocol docs always parse JSON."""
+    """Convert error responses from the login routes to `{"error": text}`.
+
+    The example clients in the protocol docs parse every login response as JSON.
+    """
     response = await handler(request)
     if isinstance(response, web.Response) and response.status >= 400 and request.path.endswith(LOGIN_PATHS):
         response.body = encode(ServerError((response.text or "").strip())) + b"\n"
@@ -109,7 +112,11 @@ async def _login_errors_in_json(request: web.Request, handler: Handler) -> web.S
 
 @web.middleware
 async def _errors(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Convert an `HTTPException` to a plain-text response, using `_ERROR_TEXTS` or falling back to its `reason`."""
+    """Reject compressed requests, and convert any `HTTPException` to a plain-text response.
+
+    The response text comes from `_ERROR_TEXTS`. For a status that is not listed there, the exception's `reason` is
+    used.
+    """
     try:
         if any(coding.lower() not in _UNCOMPRESSED for coding in request.headers.getall(hdrs.CONTENT_ENCODING, ())):
             raise web.HTTPUnsupportedMediaType
@@ -300,7 +307,11 @@ class Gateway:
             await self._port_of_member(node).open()
 
     def _port_of_member(self, node: str) -> Port:
-        """Return a node's port. node3 always gets the third port, even if node1 or node2 does not exist."""
+        """Return the port for a simulated node, based on the number in the node's name.
+
+        For example, node3 gets the configured port plus 2, even if node1 and node2 do not exist. If the configured port
+        is 0, any free port is used.
+        """
         first = self._options.port
         return self._port(node, first + int(node.removeprefix("node")) - 1 if first else 0)
 

@@ -12,7 +12,10 @@ from aiohttp.http_exceptions import HttpProcessingError
 REQUEST_LOG: Final = logging.getLogger("helios_gateway.requests")
 """Logger that aiohttp uses for failed requests."""
 EXTRA_FIELDS: Final = "facts"
-"""Name of the log record attribute that holds a dict of structured values, emitted as separate fields in JSON logs."""
+"""Name of the log record attribute for structured data.
+
+The attribute holds a dict. In JSON logs, each entry becomes a separate field.
+"""
 
 
 def configure(level: str, form: str) -> None:
@@ -91,9 +94,13 @@ class AccessLog(AbstractAccessLogger):
 
 
 def _is_gateway_error(record: logging.LogRecord) -> bool:
-    """Return whether a log record reports a gateway failure rather than invalid HTTP, such as a TLS hello.
+    """Filter out log records caused by invalid HTTP, such as a TLS handshake on a plain HTTP port.
 
-    aiohttp logs both as errors with a traceback. For invalid HTTP, that would leak the token in the request line.
+    aiohttp logs invalid HTTP with a traceback, which would leak any token in the request line. A short INFO message is
+    logged instead.
+
+    Returns:
+        False for such a record, and True for all others.
     """
     error = record.exc_info[1] if record.exc_info else None
     if not isinstance(error, HttpProcessingError | web.RequestPayloadError):

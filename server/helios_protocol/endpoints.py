@@ -6,7 +6,10 @@ from typing import Final
 from msgspec import Struct
 
 LOGIN_PATHS: Final = ("/api/v1/auth/login", "/api/auth/login")
-"""Login endpoints. The Go gateway's path comes first, because that gateway returns 404 for the documented path."""
+"""Login paths, in the order in which clients try them by default.
+
+The first is the Go gateway's path. The second is the documented path, for which the Go gateway returns 404.
+"""
 REFRESH_PATH: Final = "/api/auth/refresh"
 SOCKET_PATH: Final = "/ws/cluster"
 RECORDING_PATH: Final = "/api/recording"

@@ -65,11 +65,11 @@ class MessageType(Struct, frozen=True):
         is_periodic: Whether the message arrives regularly, even without a change. The journal stores no event for it.
         is_change: Whether the message reports a change rather than the current state. Such a message is not idempotent:
             a duplicate would count as a second change.
-        polled: The body classes that a client fetches over REST instead if the gateway does not push this topic.
+        polled: The body classes to poll over REST when the gateway does not push this topic.
         is_publishable: Whether `NodeGateway.publish` accepts the type. False if the gateway decides when to send it.
         keys: The keys that a node supplies, if they differ from the fields of `body`. See `keys_of`.
-        schema: Additional JSON Schema constraints on `data` for the AsyncAPI document. Use this if `body` accepts more
-            than our gateway sends, in order to decode other gateways' formats too.
+        schema: Additional JSON Schema constraints on `data` for the AsyncAPI document. Some `body` classes also accept
+            other gateways' formats. These constraints narrow the schema to the format that our gateway sends.
     """
 
     names: dict[str, str]

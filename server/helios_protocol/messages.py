@@ -1,8 +1,8 @@
 """Body types for all gateway messages (protocol docs, "Message Types" and "Server Message Types").
 
-Each type has the documented fields. Where the Go gateway uses different fields (wire.md §3), they are optional fields
-on the same type, and populate the documented fields during decoding. None means unknown and is omitted when encoding,
-so a gateway that sets only the documented fields sends nothing else.
+Each type has the documented fields. The Go gateway sends some values under different names (wire.md §3). These are
+declared as optional fields, and decoding copies their values to the documented fields. None means unknown and is
+omitted when encoding, so a gateway that sets only the documented fields sends nothing else.
 
 The size limits are far above anything a real cluster needs. They stop a single message from costing seconds of CPU
 time or gigabytes of memory. Data that exceeds them is discarded.
@@ -31,7 +31,8 @@ from helios_protocol.timestamps import (
 MAX_INT64: Final = 2**63 - 1
 """Maximum accepted term or log index.
 
-Both are uint64 in the protocol, but a value above the int64 range indicates an underflow (0 - 1) in the gateway.
+Both are uint64 in the protocol, but a value above the int64 range indicates an unsigned integer underflow in the
+gateway.
 """
 BoundedInt = Annotated[int, Meta(ge=-MAX_INT64, le=MAX_INT64)]
 LAST_TIME_S: Final = 253_402_300_799
@@ -96,7 +97,7 @@ class UptimeEvent(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class UptimeSession(Struct, frozen=True, gc=False, omit_defaults=True):
-    """One run of the node's process, which may still be running.
+    """One run of the node's process, either finished or ongoing.
 
     `*_unix` fields are in seconds since the epoch. Each `*_str` field is the matching `*_ms` duration as text.
 
@@ -104,7 +105,8 @@ class UptimeSession(Struct, frozen=True, gc=False, omit_defaults=True):
         start_time: The start time in RFC 3339, or "" if not reported.
         end_time: The end time in RFC 3339, or None if still running.
         end_reason: The reason the run ended, such as "crash", or None if still running.
-        leader_time_ms: The time spent as leader during this run; likewise for the other roles.
+        leader_time_ms: The time spent as leader during this run. `follower_time_ms` and `candidate_time_ms` cover the
+            other roles.
     """
 
     start_time: Text = ""
@@ -178,8 +180,8 @@ class StatusPeerLatency(Struct, frozen=True, gc=False):
     Attributes:
         avg_latency_ms: The mean of the last 100 samples per RPC type. Minimum, maximum and percentiles cover the
             same samples.
-        last_latency_ms: The latency of the last RPC. Vote and snapshot RPCs take precedence, even over newer
-            heartbeats.
+        last_latency_ms: The latency of the last RPC. If there has been a vote or snapshot RPC, its latency is reported
+            even if a heartbeat is more recent.
         sample_count: The number of samples since the process started.
         error_rate: The fraction of failed RPCs, from 0 to 1. It stays 0 if no RPC has ever succeeded.
         last_contact_unix: The time of the last contact, in seconds since the epoch; negative for never.
@@ -242,7 +244,8 @@ class StatusLeader(Struct, frozen=True, gc=False):
 class StatusIndices(Struct, frozen=True, gc=False):
     """The `indices` section of the Go gateway's status: the node's position in the Raft log.
 
-    `last_log` and `last_log_term` are the index and the term of the last entry. 0 means none yet, and None unknown.
+    `last_log` and `last_log_term` are the index and the term of the last entry. In every field, 0 means that there is
+    no such entry yet, and None means that the value was not reported.
     """
 
     last_log: BoundedInt | None = None
@@ -428,7 +431,10 @@ class SnapshotStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
     snapshots_on_disk: BoundedInt | None = None
 
     def latest(self) -> "Snapshot":
-        """Return the latest snapshot, with this object as its `statistics`. Its index is None if there is none yet."""
+        """Return a `Snapshot` body for the node's latest snapshot, with these statistics attached.
+
+        If the node has no snapshot yet, the result's `index` is None.
+        """
         if not self.has_snapshot:
             return Snapshot(None, statistics=self)
         return Snapshot(
@@ -441,9 +447,10 @@ class SnapshotStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class Snapshot(Body, frozen=True, gc=False, omit_defaults=True):
-    """A log snapshot up to `index`, which is None if there is no snapshot yet (protocol docs, "Snapshot Update").
+    """Metadata of a node's Raft snapshot (protocol docs, "Snapshot Update").
 
     Attributes:
+        index: The last log index in the snapshot, or None if the node has no snapshot yet.
         duration_ms: The time taken to create the snapshot, if reported.
     """
 
@@ -474,7 +481,7 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
         type: "counter", "gauge", "histogram", "summary", or any other string that the server sends.
         value: The current value, in the metric's own unit. For a histogram or summary, the number of observations.
         help: The server's description of the metric, or "".
-        name: The metric's name, or None if the server sends it only as this object's key.
+        name: The metric's name, or None if the name appears only as the key in the enclosing JSON object.
         labels: The label values by label name, such as `{"svc": "api"}`, if reported.
         buckets: The upper bounds (not the counts) of a histogram's buckets, if reported.
         created_at: The creation time in RFC 3339, if reported.
@@ -500,14 +507,17 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
         return self.type in DISTRIBUTIONS
 
     def mean(self, before: "Metric | None") -> float | None:
-        """Return the mean of the latest observations, or None if there are no new ones or the mean is not finite.
+        """Return the mean of the metric's latest observations.
 
-        If the metric lists its observations, the last `MEAN_OBSERVATIONS` are averaged. Otherwise, the increase in
+        If the metric has `observations`, the last `MEAN_OBSERVATIONS` values are averaged. Otherwise, the increase in
         `sum` since `before` is divided by the increase in the observation count.
 
         Args:
-            before: The previous report of this metric, if any. Without it, only listed observations yield a mean,
-                because `sum` alone covers an unknown period.
+            before: The previous report of this metric, if any. A mean based on `sum` requires it, because a single
+                `sum` covers an unknown period.
+
+        Returns:
+            The mean, or None if there are no new observations or a finite mean cannot be computed.
         """
         if before is not None and (before.value, before.observations) == (self.value, self.observations):
             return None
@@ -548,8 +558,8 @@ class Status(Body, frozen=True, gc=False, omit_defaults=True):
     """One node's view of the cluster (protocol docs, "Status Update"; wire.md §3.1).
 
     Attributes:
-        state: The node's Raft role: "Follower", "Candidate", "Leader" or "Unknown". This and all other fields are None
-            if not reported.
+        node_id: The node's ID, or "" if not reported. All other fields are None if not reported.
+        state: The node's Raft role: "Follower", "Candidate", "Leader" or "Unknown".
         leader: The leader's node ID, or a `StatusLeader` from the Go gateway. Use `leader_id` to get the ID from either
             form. An empty ID means unknown, not that there is no leader.
         peers: The other members in any order, as node IDs or as `StatusPeer` objects from the Go gateway. Use
@@ -705,9 +715,10 @@ class Latency(Body, frozen=True, gc=False, omit_defaults=True):
     health_summary: HealthSummary | None = None
 
     def record(self) -> dict[str, object]:
-        """Return a JSON object whose only key, `aggregated`, holds the statistics by RPC type, or None.
+        """Return a JSON object with the statistics per RPC type under the key `aggregated`.
 
-        Each entry has `count`, `avg_value_ms`, `min_value_ms` and `max_value_ms`.
+        Each entry has `count`, `avg_value_ms`, `min_value_ms` and `max_value_ms`. If no statistics were reported,
+        `aggregated` is None.
         """
         if self.aggregated is None:
             return {"aggregated": None}
@@ -742,7 +753,7 @@ class ServerError(Body, frozen=True, gc=False, omit_defaults=True):
 
     Attributes:
         error: The error message, or "" if there is none.
-        message: An alternative field for the text. `error_of` copies it to `error` if that is empty.
+        message: An alternative field for the error message. `error_of` uses it as a fallback when `error` is empty.
         lost: The number of messages that the gateway dropped (sent only by our gateways).
         node_stopped: Whether the error replaces the status of a stopped node (demo gateway only).
     """
@@ -785,8 +796,10 @@ class Unknown(Body, frozen=True, gc=False):
 class Malformed(Body, frozen=True, gc=False):
     """A frame that is not a valid message, or a message whose body lacks required fields.
 
-    `reason` says why decoding failed, such as `nested too deeply`. `raw` is the received text, and `message_type` its
-    `type`, if it has a known one.
+    Attributes:
+        reason: The decoding error, such as `nested too deeply`.
+        raw: The received text.
+        message_type: The message's `type`, or "" if the type is missing or unknown.
     """
 
     reason: str

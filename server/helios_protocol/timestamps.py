@@ -39,7 +39,10 @@ NS_PER_MS: Final = 1_000_000
 MINUTE_NS: Final = 60 * NS
 DAY_NS: Final = 86_400 * NS
 MAX_TIME_NS: Final = 2**62
-"""Upper bound for user-entered times and durations: the year 2116, or 146 years."""
+"""Upper bound for user-entered timestamps and durations.
+
+As a timestamp, this value falls in the year 2116. As a duration, it is about 146 years.
+"""
 ZERO_TIME_S = -62_135_596_800
 """Go's zero time (0001-01-01T00:00:00Z) in Unix seconds. Gateways use it to mean "never"."""
 
@@ -71,12 +74,18 @@ def parse_timestamp(text: str) -> EpochNs | None:
 
 
 def parse_unix(unix_s: int | None) -> int | None:
-    """Convert Unix seconds to nanoseconds. Return None if the input is None, or Go's zero time (year 1) or earlier."""
+    """Convert Unix seconds to nanoseconds, or return None if the time is unset.
+
+    The time is unset if `unix_s` is None or is no later than Go's zero time (year 1).
+    """
     return None if unix_s is None or unix_s <= ZERO_TIME_S else unix_s * NS
 
 
 def format_timestamp(at_ns: EpochNs, digits: int = 9) -> str:
-    """Format a time as RFC 3339 in UTC (`2026-11-23T10:31:00.123Z`), truncated to `digits` (0 to 9) decimals."""
+    """Format a time as an RFC 3339 timestamp in UTC, such as `2026-11-23T10:31:00.123Z`.
+
+    `digits` is the number of decimal places, from 0 to 9. Further digits are truncated.
+    """
     seconds, fraction = divmod(at_ns, NS)
     # Avoid `fromtimestamp`, which fails after the year 3000 on Windows.
     text = (_EPOCH + timedelta(0, seconds)).strftime("%Y-%m-%dT%H:%M:%S")
@@ -100,7 +109,7 @@ _PART = r"(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|d|h|m|s)"
 _DURATION = re.compile(rf"([+-]?)((?:{_PART})+)\Z", re.ASCII)
 _PARTS = re.compile(r"(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|d|h|m|s)", re.ASCII)
 _WHOLE_UNITS = re.compile(r"(?:(\d{1,6})h)?(?:(\d{1,6})m)?(?:(\d{1,6})s)?\Z", re.ASCII)
-"""Fast path for the common case of both formats: whole hours, minutes and seconds."""
+"""Fast-path pattern for the most common durations: whole hours, minutes and seconds, such as `24h30m0s`."""
 _PLAIN_NUMBER = re.compile(r"[+-]?\d+(?:\.\d*)?\Z", re.ASCII)
 
 

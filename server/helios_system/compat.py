@@ -22,8 +22,8 @@ NO_CONSOLE_WINDOW: Final = 0x0800_0000 if IS_WINDOWS else 0
 def elapsed_ns() -> int:
     """Return monotonic time in nanoseconds, including time spent suspended. Only differences are meaningful.
 
-    `time.monotonic` stops during suspend on Linux and macOS. On Windows, its resolution is 15.6 ms before Python 3.13,
-    so measure short durations with this clock or `time.perf_counter`.
+    `time.monotonic` stops during suspend on Linux and macOS. On Windows before Python 3.13, it only advances every 15.6
+    ms. To measure short durations, use this function or `time.perf_counter` instead.
     """
     if sys.platform == "win32":
         now_ns = time.perf_counter_ns()
@@ -71,7 +71,10 @@ def find_windows_program(program: str) -> Path:
 
 
 def join_command(words: Iterable[str]) -> str:
-    """Quote and join possibly untrusted arguments into a command for a POSIX shell, or PowerShell on Windows."""
+    """Join arguments into a shell command, quoting them so that untrusted text is taken literally.
+
+    Uses PowerShell syntax on Windows, and POSIX shell syntax elsewhere.
+    """
     if not IS_WINDOWS:
         return shlex.join(words)
     # PowerShell also treats typographic quotes as string delimiters.
@@ -85,7 +88,10 @@ def sqlite_uri(path: Path) -> str:
 
 
 def os_error_message(error: OSError) -> str:
-    """Return the OS error message without the address that asyncio adds, or "" if there is none."""
+    """Return the system's description of an error, such as "Connection refused", or "" if unavailable.
+
+    Unlike `str(error)`, the result omits the network address that asyncio adds.
+    """
     if isinstance(error, ConnectionRefusedError) and error.errno:
         return "Connection refused"
     # On Windows, most errors have the errno for “Invalid argument”.

@@ -1,6 +1,7 @@
 """Reject paths controlled by other users when running as root.
 
-The checks do nothing for non-root users or on Windows. ACLs are covered through the group permission bits.
+The checks do nothing for non-root users or on Windows. ACLs are not read, so they only count through their effect on
+the group permission bits.
 """
 
 import errno
@@ -55,8 +56,8 @@ def is_root() -> bool:
 def ignore_untrusted_folders(program: str) -> None:
     """When running as root, ignore home, XDG and temporary directories that other users can modify.
 
-    Prints a warning to stderr. Modifies `os.environ`, so the change also applies to Qt, the keyring and the alert
-    command.
+    Prints a warning to stderr. Modifies `os.environ`, so the change also applies to Qt, the keyring and subprocesses
+    such as the user's alert command.
 
     Args:
         program: The program name to prefix the warning with.
@@ -110,9 +111,12 @@ def check_owner(path: Path) -> None:
 
 
 def resolve_output(path: Path) -> Path:
-    """Resolve an output path to an absolute path without symlinks. The directory may belong to another user.
+    """Resolve an output path to an absolute path without symlinks.
 
-    When running as root, raises `UntrustedError` for a symlink that another user may have planted.
+    Directories owned by other users are allowed.
+
+    Raises:
+        UntrustedError: The process runs as root, and the path contains a symlink that another user could have planted.
     """
     if not is_root():
         return path.resolve()
@@ -126,10 +130,14 @@ def resolve_output(path: Path) -> Path:
 
 
 def open_secret(path: Path) -> BinaryIO:
-    """Open a secret file whose contents will be sent to a server. The file may belong to another user.
+    """Open a secret file whose contents will be sent to a server.
 
-    Raises OSError on failure. When running as root, raises `UntrustedError` for a symlink that another user may have
-    planted, since it could point to any file.
+    Files owned by other users are allowed.
+
+    Raises:
+        UntrustedError: The process runs as root, and the path contains a symlink that another user could have planted.
+            Such a link could leak any file.
+        OSError: The file cannot be opened.
     """
     # A different name implies a root-owned link such as /dev/stdin, which may point to a pipe that has no path.
     if sys.platform != "win32" and is_root() and (resolved := resolve_output(path)).name == path.name:
@@ -138,11 +146,15 @@ def open_secret(path: Path) -> BinaryIO:
 
 
 def keep_permissions(old: Path, new_descriptor: int) -> None:
-    """Copy a file's permission bits to its replacement. Does nothing on Windows. Raises OSError.
+    """Copy a file's permission bits to its replacement. Does nothing on Windows.
 
     Args:
-        old: The file to be replaced. Ignored if missing, not a regular file, or (as root) owned by another user.
+        old: The file to be replaced. Nothing is copied unless it is an existing regular file. When running as root, the
+            file must also be owned by root.
         new_descriptor: The file descriptor of the open replacement.
+
+    Raises:
+        OSError: The permissions cannot be read or set.
     """
     with suppress(FileNotFoundError):
         status = old.lstat()
@@ -158,7 +170,9 @@ def give_to_owner_of(folder: Path, descriptor: int) -> None:
 
 
 def check_opened(connection: sqlite3.Connection, resolved: Path) -> None:
-    """When running as root, verify that a new connection opened the intended file and not a substituted symlink.
+    """Verify that SQLite opened the intended file.
+
+    This detects a symlink that was swapped in after the path was resolved. Does nothing unless running as root.
 
     Args:
         connection: The new connection.

@@ -58,8 +58,8 @@ class Tasks:
     """A set of independent background tasks. If one fails, the others continue. Call `close` when done.
 
     Args:
-        failed: Called with the exception of each task that fails, but not after a cancellation. By default, the loop's
-            exception handler gets the exception.
+        failed: Called with the exception of each task that fails. Cancellation does not count as a failure. By default,
+            the exception is passed to the loop's exception handler.
     """
 
     def __init__(self, failed: Callable[[BaseException], None] = report_error) -> None:
@@ -86,7 +86,10 @@ class Tasks:
             await asyncio.wait(self._running)
 
     def cancel(self, task: asyncio.Task[None]) -> None:
-        """Cancel a task, but only once: a second cancellation would interrupt its clean-up."""
+        """Cancel a task.
+
+        Repeated calls for the same task are ignored, because a second cancellation would interrupt its clean-up.
+        """
         if task not in self._cancelled and task.cancel():
             self._cancelled.add(task)
 
@@ -191,7 +194,8 @@ async def keep_running(
 ) -> None:
     """Call `run` until it returns normally, logging exceptions and retrying with exponential backoff.
 
-    The delay doubles up to `MAX_PAUSE_S` while the failures continue; only the first failure is reported in full.
+    The delay doubles with each consecutive failure, up to `MAX_PAUSE_S`. Every failure is logged in one line. The first
+    failure in a series is also passed to the loop's exception handler.
 
     Args:
         run: Creates the coroutine for each attempt.

@@ -21,7 +21,10 @@ _MAX_LAG_STEP_S: Final = 1.0
 
 
 async def wait_at_most(timeout_s: float | None, waiting: Awaitable[object]) -> None:
-    """Await `waiting`, but cancel it and return normally after `timeout_s`; None means no limit."""
+    """Await `waiting` for up to `timeout_s` seconds, or indefinitely if `timeout_s` is None.
+
+    On timeout, `waiting` is cancelled and no exception is raised.
+    """
     with suppress(TimeoutError):
         async with asyncio.timeout(timeout_s):
             await waiting
@@ -31,8 +34,8 @@ async def wait_at_most(timeout_s: float | None, waiting: Awaitable[object]) -> N
 async def lag_tolerant_timeout(timeout_s: float) -> AsyncIterator[None]:
     """Time out like `asyncio.timeout`, but extend the deadline while the event loop is overloaded.
 
-    At most a tenth of the time spent overloaded counts towards `timeout_s`. The response may already be waiting unread
-    in the socket, and timing out would force a reconnect and add to the load.
+    At most a tenth of the time spent overloaded counts towards `timeout_s`. Under load, a network response can arrive
+    on time but sit unread in the socket. Timing out would then force a reconnect and add to the load.
 
     Raises:
         TimeoutError: The timeout expired and the `async with` block was cancelled.

@@ -60,8 +60,8 @@ class ExportOptions:
         for_s: Recording duration for a live cluster.
         types: Event types to include, or None for all.
         zone: Time zone, or None for local time.
-        has_periodic: Whether `export` includes periodic messages. They are always included in raw frame exports, or if
-            listed in `types`.
+        has_periodic: Whether `export` includes periodic messages, such as status updates. Even if False, they are
+            included when exporting raw frames or when `types` lists them.
         kinds: Categories of timeline rows to include, such as outages (`--kind`).
         text: A validated timeline filter expression.
         reanalyzes: Whether to regenerate the recording's events with the current rules.

@@ -106,7 +106,11 @@ async def fetch(config: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
 async def _fetch_until_signal(
     config: ClusterConfig, since_ns: int, until_ns: int, folder: Path, path: Path, err: TextIO
 ) -> list[Path]:
-    """Run `_fetch_all`, converting signals, errors and an empty result to `CommandError`."""
+    """Download the time range to `folder` and return the paths of the hourly files.
+
+    Raises:
+        CommandError: The download failed, a signal interrupted it, or nothing was recorded in the range.
+    """
     stopped: list[CommandResult] = []
     line = ProgressLine(err)
     fetching = asyncio.create_task(_fetch_all(config, since_ns, until_ns, folder, line), name="fetch")
@@ -157,7 +161,10 @@ def find_range(options: FetchOptions, now_ns: int) -> RangeNs:
 async def _fetch_all(
     config: ClusterConfig, since_ns: int, until_ns: int, folder: Path, line: ProgressLine
 ) -> list[Path]:
-    """Download each non-empty hour to a file in `folder`. Raises `CallError`, `RecordingError` or `OSError`."""
+    """Download the time range to `folder`, one file per hour, and return the paths.
+
+    Hours with no recorded data are skipped. Raises `CallError`, `RecordingError` or `OSError`.
+    """
     source = SOURCES[config.address.source]
     if not isinstance(source, GatewaySource):
         raise CallError(Failure(Cause.NOT_FOUND))

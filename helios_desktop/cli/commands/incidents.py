@@ -40,7 +40,11 @@ from helios_protocol.timestamps import NS
 
 @dataclass(frozen=True)
 class IncidentsOptions:
-    """Options for `incidents`. `for_s` applies only to live clusters."""
+    """Options for `incidents`.
+
+    Attributes:
+        for_s: Seconds to follow a live cluster, or None for no limit. Does not apply to recordings.
+    """
 
     as_json: bool = False
     for_s: float | None = None
@@ -93,7 +97,8 @@ async def print_incidents(
     def is_new(event: Event, incident: Incident) -> bool:
         """Return whether to print this incident update.
 
-        Duplicates are skipped. So are changes after recovery, which are reported when the incident is resolved.
+        A change is skipped if it repeats the text and severity last printed. Changes after recovery are also skipped,
+        because they are reported when the incident is resolved.
         """
         content = incident.sentence, incident.severity
         if event.type == "incident_changed" and (incident.back_ns or printed.get(incident.subject) == content):

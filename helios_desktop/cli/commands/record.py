@@ -38,7 +38,11 @@ from helios_desktop.core.system.files import move_existing, remove, restore_move
 
 @dataclass(frozen=True)
 class RecordOptions:
-    """Options for `record`. If `for_s` is None, recording continues until interrupted."""
+    """Options for `record`.
+
+    Attributes:
+        for_s: Recording duration in seconds, or None to record until interrupted.
+    """
 
     path: Path
     for_s: float | None = None
@@ -57,10 +61,12 @@ async def command(*, source: ResolvedSource, path: Path, overwrites: bool, for_s
 
 
 async def record(cluster: LiveCluster, options: RecordOptions, err: TextIO) -> int:
-    """Record `cluster` to a file until the time limit, Ctrl-C or SIGTERM, and return the exit code.
+    """Record `cluster` to a file and return the exit code.
 
-    The file remains readable even if the process is killed. If connecting fails with an error that requires user
-    action, no file is created and any existing file is preserved. Messages go to `err`. Raises `CommandError`.
+    Recording stops at the time limit, or on Ctrl-C or SIGTERM. The file remains readable even if the process is killed.
+
+    If connecting fails with an error that requires user action, no file is created and any existing file is preserved.
+    Messages go to `err`. Raises `CommandError`.
     """
     path = options.path
     check_new_file(path, overwrites=options.overwrites)

@@ -169,7 +169,10 @@ def _without_display(source: ResolvedSource) -> Coroutine[Any, Any, int]:
 
 
 async def _show_in_terminal(source: ResolvedSource) -> int:
-    """Print a recording's incidents, or a live cluster's overview until Ctrl-C."""
+    """Show `source` in the terminal and return the exit code.
+
+    For a recording, print its incidents. For a live cluster, show an overview until Ctrl-C.
+    """
     if source.recording is not None:
         return await _print_incidents(source.recording, reanalyzes=source.reanalyzes)
 

@@ -16,11 +16,11 @@ class AlertProblem(NamedTuple):
     """One problem within an alert, such as an outage or a lost member, that merits its own notification.
 
     Attributes:
-        name: Identifier such as `outage` or `lost n1`. It is the same on every recorder, and does not change when the
+        name: Identifier such as `outage` or `lost n1`. It is the same on every recorder. It does not change when the
             diagnosed cause does.
-        occurrence: Counter that starts at 1 and increases when the problem recurs, so that it is announced again.
-            Problems that are announced only once use 0. Each monitoring run counts separately, so numbers cannot be
-            compared between recorders or across restarts.
+        occurrence: Occurrence number, starting at 1. A higher number is announced again. Always 0 for problems that
+            are announced only once. Each monitoring run counts separately, so numbers are not comparable between
+            recorders or across restarts.
     """
 
     name: str
@@ -59,7 +59,9 @@ class Condition(Struct, frozen=True, gc=False):
 
 
 class Alert(Struct, frozen=True, gc=False):
-    """A condition that has persisted long enough to be reported. A cluster has at most one active alert per key.
+    """A condition that has persisted long enough to be reported.
+
+    A cluster has at most one active alert for each `(kind, subject)` pair.
 
     Attributes:
         number: Per-cluster sequence number.

@@ -29,9 +29,9 @@ class ClusterAlerting:
     Args:
         settings: Returns the current settings.
         notifier: Delivers the alerts to the webhook and the command. The caller must run `Notifier.run`.
-        notify: Called when an enabled alert fires, escalates or is resolved. During quiet hours, calls are postponed,
-            and an alert that starts and ends within them is never reported. Muting the cluster also postpones calls,
-            but resolutions still get through.
+        notify: Called when an enabled alert fires, escalates or is resolved. Calls are postponed during quiet hours. An
+            alert that both starts and ends during quiet hours is never reported. Muting the cluster postpones all calls
+            except those for resolved alerts.
         on_change: Called whenever the list of alerts (the `all` property) changes.
         now: Returns the local time. Used for quiet hours, and to seed alert numbers so that they are not reused after a
             restart.
@@ -63,7 +63,7 @@ class ClusterAlerting:
 
     @property
     def all(self) -> tuple[Alert, ...]:
-        """Active alerts followed by resolved alerts, filtered by `AlertSettings.notifies`."""
+        """Active alerts followed by resolved alerts. Excludes alert kinds that are disabled in the settings."""
         return tuple(
             alert for alert in (*self._alerts.active.values(), *self._alerts.resolved) if self._is_wanted(alert)
         )

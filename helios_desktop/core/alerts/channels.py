@@ -46,14 +46,15 @@ _CHAT_ESCAPES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 _CHAT_MARKUP: Final = re.compile(r"[@#~\]]|:(?=/|[^\W\d])|\.(?=[^\W\d])")
 """Characters that chat services parse as mentions, channels or links: `@all`, `[a](b)`, `https://`, `example.com`."""
 _LINK: Final = re.compile(r":(?=//)|\bwww(?=\.)", re.IGNORECASE)
-"""Pattern for URLs in a notification, which get a zero-width space so that they are not rendered as links.
+"""Pattern that finds URLs in notification text.
 
-Notification text is untrusted: it contains names chosen by servers, and may come from another recorder.
+A zero-width space is inserted after each match so that the URL is not rendered as a link. The text is untrusted: it
+contains names chosen by servers, and may come from another recorder.
 """
 _NOT_A_PROGRAM: Final = re.compile(r"\w+=|https?://")
 """Pattern for an alert command that mistakenly starts with `NAME=value` or a URL instead of a program.
 
-Both may contain a secret, which must not be quoted in an error message.
+The value or URL could contain a secret, so the error message must not quote it.
 """
 _Time = Annotated[EpochNs, Meta(ge=0, le=2**63 - 1)]
 
@@ -149,8 +150,8 @@ async def deliver(channel: AlertChannel, settings: AlertSettings, notification: 
     Args:
         channel: The destination, which must be configured in `settings`.
         settings: Settings containing the webhook URL or command line.
-        notification: Sent as its `notification_record`. A command gets the record as JSON on standard input, and in
-            `HELIOS_*` environment variables.
+        notification: The notification to send. `notification_record` builds the payload. A command receives the payload
+            as JSON on standard input, and in `HELIOS_*` environment variables.
 
     Returns:
         A user-facing confirmation, such as `Delivered to example.com.`

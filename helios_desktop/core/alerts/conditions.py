@@ -100,8 +100,8 @@ def appears_resolved(key: AlertKey, nodes: Iterable[str], state: ClusterState, t
         key: The alert's kind and subject.
         nodes: IDs of the members named in the alert.
         state: The current state.
-        troubles: Names of the problems that the alert has announced. Unless they include "slow", an open incident that
-            consists only of slowness is treated as unrelated to the alert.
+        troubles: Names of the problems that the alert has announced. If "slow" is not among them, incidents that
+            involve only slowness are ignored.
     """
     kind, subject = key
     if kind == "not_recording":
@@ -144,7 +144,7 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
 
 
 def _incident_text(incident: Incident, state: ClusterState, due: Iterable[AlertProblem]) -> str:
-    """Return the incident's description, adding any write availability details that it omits."""
+    """Return the alert text for an incident: its description, plus any further details on write availability."""
     health = state.health
     text = incident.sentence
     if health.writes is not Writes.WORKING and not _mentions_writes(incident, health.writes):
@@ -191,7 +191,10 @@ def _ended_incidents(events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedC
 
 
 def is_reporting(observer: ObserverState) -> bool:
-    """Return whether the observer is connected and either has fresh data or reports its node as stopped."""
+    """Return whether the observer is connected and up to date.
+
+    An observer that has reported its node as stopped counts as up to date even if its data is stale.
+    """
     if observer.connection.phase not in RECEIVING:
         return False
     return not observer.freshness.is_stale or observer.report.stopped is not None
@@ -263,14 +266,18 @@ DELAYS_S: Final[Mapping[AlertKind, float]] = MappingProxyType(
 )
 """Minimum duration of a condition before its alert fires, by kind. Incident thresholds are in `urgency.py`."""
 MAX_CHECK_INTERVAL_NS: Final = 3 * NS
-"""Maximum time between two checks that counts towards a condition's duration.
+"""Maximum time that a single check can add to a condition's duration.
 
-A longer gap means that the system slept or timers were delayed, so the condition was not observed in that time.
+A longer gap between checks means that the system slept or timers were delayed, so the condition was not observed in
+that time.
 """
 REPEAT_NS: Final = 600 * NS
 """Time window in which a recurring monitoring failure counts as a repeat of the previous alert."""
 _RESOLVE_DELAYS_S: Final = (3, 12, 60)
-"""Time a condition must stay clear before its alert is resolved, for the first, second and later occurrences."""
+"""Delays between a condition clearing and its alert being resolved.
+
+The values apply to the first occurrence, the second occurrence and all later occurrences, respectively.
+"""
 
 
 class Alerts(Struct, frozen=True, gc=False):
@@ -385,7 +392,7 @@ def check_alerts(alerts: Alerts, report: ConditionReport, now_ns: EpochNs) -> tu
 
 
 def _earlier_alert(resolved: list[Alert], key: AlertKey, since_ns: int) -> Alert | None:
-    """Return the last alert for the same condition, if it was resolved after `since_ns`."""
+    """Return an alert with this key that was resolved after `since_ns`, or None."""
     for alert in resolved:
         if alert.key == key and (alert.until_ns or 0) > since_ns:
             return alert

@@ -37,8 +37,11 @@ _HANDOVER_NS: Final = 30 * NS
 class _Sighting(NamedTuple):
     """The most recent detection of a problem.
 
-    An alert can span several incidents, each of which counts the problem's occurrences from 1. `offset` is added to the
-    incident's count to get `occurrence`, the count for the whole alert.
+    An alert can span several incidents, and each incident numbers the problem's occurrences from 1.
+
+    Attributes:
+        offset: Amount added to the incident's occurrence number to get `occurrence`.
+        occurrence: Occurrence number within the whole alert.
     """
 
     incident_key: tuple[str, int]
@@ -74,7 +77,7 @@ class _TrackedAlert:
     def update(self, condition: Condition, incident: Incident, state: ClusterState) -> Condition:
         """Update the tracked state from an open incident, and return the condition to report.
 
-        In the result, each problem's occurrences are counted from the start of the alert rather than of the incident.
+        An alert can span several incidents, so the result numbers problem occurrences per alert, not per incident.
         """
         if self.is_same_cluster(state):
             self.text = condition.text
@@ -105,7 +108,7 @@ class _TrackedAlert:
 
 
 class AlertContinuity:
-    """Adjuster for condition reports that keeps alerts open when the user edits the cluster's connection.
+    """Adjusts condition reports so that alerts stay open when the user edits the cluster's connection.
 
     Use one instance for all checks and monitoring runs of a cluster.
     """
@@ -113,7 +116,7 @@ class AlertContinuity:
     def __init__(self) -> None:
         self._tracked: dict[AlertKey, _TrackedAlert] = {}
         self._aliases: dict[AlertKey, AlertKey] = {}
-        """Maps the keys of a new run's incidents to the keys of the alerts that they continue."""
+        """Maps the key of an incident detected after monitoring restarted to the key of the alert it continues."""
         self._known_addresses: set[str] = set()
         self._removed_addresses: set[str] = set()
         self._address_by_node: dict[str, str] = {}
@@ -200,10 +203,10 @@ class AlertContinuity:
                 self._address_by_node[node] = observer.name
 
     def _with_aliases(self, report: ConditionReport, alerts: Alerts) -> ConditionReport:
-        """Re-key a new monitoring run's incidents, so that they continue the alerts kept open from the previous run.
+        """Return the report with incident keys remapped to the alerts held open from before monitoring restarted.
 
-        Concurrent incidents on one topic get the subjects "health", "health+" and so on, starting again in each run. An
-        open "health+" alert may therefore correspond to the new run's "health" incident.
+        Concurrent incidents are told apart by a suffix on their subject: "health", "health+" and so on. The suffixes
+        are reset on restart, so an open "health+" alert can correspond to a new "health" incident.
         """
         keys = {condition.key for condition in report.conditions} | report.ended.keys()
         if keys.isdisjoint(self._aliases):
@@ -243,8 +246,8 @@ class AlertContinuity:
     def _awaits_recovery(self, node: str, tracked: _TrackedAlert, state: ClusterState) -> bool:
         """Return whether an alert should keep waiting for a node to recover.
 
-        An alert that is already held open waits for every member that is not known to be reachable. Other alerts wait
-        for such a member only if its address is known and its server is not reporting.
+        False if the node is reachable or has left the cluster. Otherwise, an alert that is already held open always
+        waits. Any other alert waits only if the node's address is known and its server is not reporting.
         """
         if tracked.is_held:
             return is_missing_member(state, node)
@@ -272,9 +275,10 @@ class AlertContinuity:
 
 
 def _may_have_other_source(state: ClusterState) -> bool:
-    """Return whether a node may still be observable after its address was removed.
+    """Return whether data about a node might still arrive after its address was removed.
 
-    Its peers may report on it, or it may be one of the servers that have not identified their node yet.
+    True if servers report on their peers. Also true if a monitored server has not sent its node ID yet, since that
+    server could be the same node.
     """
     has_nameless_server = any(observer.node is None for observer in state.active_observers)
     return has_nameless_server or state.has_peer_reports or state.lists_servers
@@ -316,7 +320,7 @@ def _held_condition(alert: Alert, text: str) -> Condition:
 
 
 def _with_restore_advice(condition: Condition, address_by_node: Mapping[str, str]) -> Condition:
-    """Return the condition with advice to restore the removed addresses appended to its text.
+    """Return a copy of the condition whose text also advises the user to restore the removed addresses.
 
     Each unmonitored node is also added as a new problem, so that the advice is sent once as an update to the alert.
     """

@@ -21,7 +21,10 @@ _log = logging.getLogger(__name__)
 
 
 class _Mute(Struct, frozen=True):
-    """A stored mute, in wall-clock time. Files from before 0.9.0 have no duration."""
+    """A stored mute, which expires at the wall-clock time `until_ns`.
+
+    Versions before 0.9.0 did not store `duration_ns`, so it defaults to the longest mute in those versions.
+    """
 
     cluster: ClusterKey
     until_ns: Annotated[int, Meta(le=2**63 - 1)]

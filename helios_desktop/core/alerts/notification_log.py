@@ -41,8 +41,8 @@ _NOTHING: Final = Stage(is_resolved=False, severity=Severity.INFO, repeat=-1)
 _MAX_COUNT: Final = 2**62 - 1
 """Upper bound for the counters in a log entry, which may come from an untrusted recorder.
 
-`SentAlert.votes` stops increasing at this value. The bound must be odd, because an odd `votes` means "resolve the
-alert" and an even one means "keep it open". With an even bound, a forged entry could keep its alert open forever.
+The bound must be odd. `SentAlert.votes` saturates at this value, and an even `votes` means "keep the alert open". An
+even bound would therefore let a forged entry keep its alert open forever.
 """
 _Count = Annotated[int, Meta(ge=0, le=_MAX_COUNT)]
 
@@ -92,8 +92,8 @@ class SentAlert(Struct, frozen=True):
             taken: Names that this recorder has used for earlier occurrences.
 
         Returns:
-            The name of the last announced occurrence if it is still ongoing. If it has ended or is in `taken`, the name
-            has the next number.
+            The name last announced for the problem, if that occurrence is ongoing and not in `taken`. Otherwise, a new
+            name with the next number.
         """
         if not problem.occurrence:
             return problem.name
@@ -107,10 +107,10 @@ class SentAlert(Struct, frozen=True):
         return following if has_ended and latest in self.active.troubles else latest
 
     def due(self, channel: AlertChannel) -> Notification | None:
-        """Return the next notification for the channel, or None if it is up to date or not in `delivered`.
+        """Return the next notification to deliver to `channel`.
 
-        If the alert was resolved before the channel heard of it, the channel gets the alert first and the resolution
-        afterwards.
+        Returns None if the channel is up to date or is not a destination for this alert. If both the alert and its
+        resolution are undelivered, the alert is returned first.
         """
         stage = self.delivered.get(channel)
         if stage is None:
@@ -186,7 +186,7 @@ def with_update(entry: SentAlert, alert: Alert, now_ns: EpochNs, troubles: froze
 
 
 def with_channels(entry: SentAlert, channels: Iterable[AlertChannel]) -> SentAlert:
-    """Return a copy of the entry with any new channels added as not yet notified."""
+    """Return a copy of the entry with `channels` added as destinations. Existing delivery state is preserved."""
     return replace(entry, delivered={**dict.fromkeys(channels, _NOTHING), **entry.delivered})
 
 
@@ -201,9 +201,9 @@ def with_vote(entry: SentAlert, *, is_over: bool) -> SentAlert:
 
 
 def with_end_number(entry: SentAlert, log: NotificationLog) -> SentAlert:
-    """Return a resolved entry with the next `end_number` assigned. Active entries are returned unchanged.
+    """Return a copy of a resolved entry, numbered so that it sorts after all other resolved alerts in `log`.
 
-    Call this when an alert ends. `log` must not be empty, and is not modified.
+    Call this when an alert ends. Active entries are returned unchanged. `log` must not be empty, and is not modified.
     """
     if entry.resolved is None:
         return entry
@@ -232,9 +232,9 @@ def with_time_shift(entry: SentAlert, by_ns: int) -> SentAlert:
 
 
 def with_delivery(entry: SentAlert, channel: AlertChannel, notification: Notification) -> SentAlert:
-    """Return a copy of `entry` whose `delivered` records that `channel` has accepted `notification`.
+    """Return a copy of `entry` with `notification` marked as delivered to `channel`.
 
-    If a later notification was already delivered there, its record is kept. Notifications are ordered by
+    Nothing changes if the channel has already received a later notification. Notifications are ordered by
     whether the alert is resolved, then by severity, then by `repeat`.
     """
     stage = max(_stage(notification), entry.delivered.get(channel, _NOTHING))
@@ -275,7 +275,7 @@ def _merge_entries(alert: SentAlert, other: SentAlert) -> SentAlert:
 
 
 def prune_log(log: NotificationLog, channels: Collection[AlertChannel]) -> tuple[NotificationLog, int]:
-    """Drop the finished entries beyond `KEPT_ENTRIES`, and any entries beyond `MAX_ENTRIES`.
+    """Trim the log to at most `KEPT_ENTRIES` finished entries and `MAX_ENTRIES` entries in total.
 
     Args:
         log: The log, which is not modified.

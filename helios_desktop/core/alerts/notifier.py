@@ -74,8 +74,8 @@ class Notifier:
         is_sending: Returns False while another gateway sends the cluster's alerts. This notifier then sends only alerts
             about its own process, and notifications that the other gateway has not delivered within `STANDBY_CHECKS`
             checks.
-        is_muted: Returns True while the cluster is muted. Muting works like quiet hours, except that resolutions of
-            already delivered alerts are still sent.
+        is_muted: Returns True while the cluster is muted. Notifications are then held back, except for resolutions of
+            alerts that were already delivered.
         now: Returns the local time, for quiet hours.
         sleep: Async sleep function used between retries.
     """

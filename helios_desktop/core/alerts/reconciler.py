@@ -6,8 +6,9 @@ kind and subject, and delays are counted in alert checks (about one per second).
 One recorder holds the lease to send alerts, and logs changes as soon as it sees them. The others are standbys, which
 log a change only if it is still missing after a delay.
 
-Unless the lease holder has just seen an alert end, a recorder must first propose resolving it. Any recorder that still
-sees the problem can then object. If a problem persists after its alert was resolved, it gets a new alert.
+When the lease holder sees an alert end, it resolves the alert immediately. Every recorder does the same for its
+`OWN_KINDS`. In all other cases, a recorder must first propose the resolution. Any recorder that still sees the problem
+can then object. If a problem persists after its alert was resolved, it gets a new alert.
 
 Recorders also log the end of each problem within an alert, so that a recurrence can be announced.
 """
@@ -35,9 +36,10 @@ from helios_protocol.timestamps import NS
 OWN_KINDS: Final[frozenset[AlertKind]] = frozenset({"not_recording"})
 """Alert kinds that concern only this process, and which other recorders cannot send or resolve."""
 UNSEEN_END_CHECKS: Final = 15
-"""Number of consecutive problem-free checks needed to resolve an alert, unless the lease holder has just seen it end.
+"""Number of consecutive problem-free checks needed to resolve an alert.
 
-Some rules take this long to detect a problem, so a shorter wait could resolve an alert that still applies.
+Some rules take this long to detect a problem, so a shorter wait could resolve an alert that still applies. The recorder
+that sends the alerts skips the wait if it sees the problem end.
 """
 LAG_CHECKS: Final = 20
 """Maximum expected lag, in checks, between two recorders observing the same change."""
@@ -84,7 +86,7 @@ class AlertCheck:
         return self.has_lease or kind in OWN_KINDS
 
     def can_see(self, alert: Alert) -> bool:
-        """Return whether this recorder has the data to confirm the alert.
+        """Return whether this recorder has the data to confirm that the alert still applies.
 
         An incident stays open while no server is reporting, even though the problem may be over. Its alert cannot be
         confirmed during that time.
@@ -124,14 +126,17 @@ class Reconciler:
         self._numbers: dict[str, int] = {}
         """Mapping from the ID of each unresolved log entry to the `Alert.number` of the corresponding local alert."""
         self._entered: dict[AlertKey, Alert] = {}
-        """Each active alert as it was when it last had an unresolved log entry. Used to detect later changes."""
+        """Snapshot of each active alert from when its log entry was last open. Used to detect later changes."""
         self._announcements: dict[str, dict[tuple[int, AlertProblem], str]] = {}
         """The name under which each problem was announced, such as "outage 2".
 
         Keyed by log entry ID, then by `(alert number, problem)`.
         """
         self._waiting: dict[int, Alert] = {}
-        """Alerts that this standby is waiting for the lease holder to log, by number. May include ended alerts."""
+        """Alerts that the lease holder has yet to log, by alert number.
+
+        Used by standbys, and can include ended alerts.
+        """
         self._checks_with_data = 0
         self._counts = Counter[Hashable]()
         self._previous_counts = Counter[Hashable]()
@@ -194,10 +199,11 @@ class Reconciler:
                 self._waiting[number] = alert
 
     def _is_new(self, alert: Alert, check: AlertCheck) -> bool:
-        """Return whether an active alert that has no unresolved log entry needs a new entry.
+        """Return whether to create a log entry for an active alert that has no open entry.
 
-        Another recorder may have resolved the entry before this one saw the problem end. An alert that was logged
-        before therefore only counts as new if it has changed, or persists for more than `LAG_CHECKS` checks.
+        True if the alert was never logged or has changed since it was logged. Otherwise, the alert must persist for
+        more than `LAG_CHECKS` checks. The delay is needed because another recorder might have seen the problem end
+        first and resolved the entry.
         """
         entered = self._entered.get(alert.key)
         if entered is None or (entered.severity, entered.troubles) != (alert.severity, alert.troubles):

@@ -12,14 +12,14 @@ from helios_desktop.core.model.incident import FindingSpan, Incident
 from helios_protocol.timestamps import NS, EpochNs
 
 SLOW_FOR_S: Final = 60
-"""Seconds of slowness that trigger an alert. They need not be consecutive, but must fall within `2 * SLOW_FOR_S`.
+"""Total seconds of slowness that trigger an alert, counted over a sliding window twice this long.
 
 Shorter periods are ignored, because cloud disks routinely stall for a few seconds.
 """
 _FAILING_FOR_S: Final = 15
-"""Seconds of slowness that trigger an alert if writes are also failing and no other problem explains it.
+"""Seconds of slowness that trigger an alert when writes are also failing.
 
-The value is about twice etcd's 7 s request timeout.
+Applies only if slowness is the incident's sole problem. The value is about twice etcd's 7 s request timeout.
 """
 _MAX_REPEATS: Final = 2
 """Maximum number of notifications for the same non-critical problem within an incident."""
@@ -103,7 +103,7 @@ def _unannounced_outages(incident: Incident) -> int:
 
 
 def may_continue(incident: Incident, announced: Collection[str]) -> bool:
-    """Return whether an incident may be the continuation of an alert that an earlier monitoring run has sent.
+    """Return whether an incident could belong to an alert that was sent before monitoring restarted.
 
     The incident must be more severe than NOTICE. If its only problem is slowness, the earlier alert must also have
     reported slowness.
@@ -180,7 +180,7 @@ def _is_sustained(spans: Sequence[FindingSpan]) -> bool:
 
 
 def _is_slow_for(spans: Sequence[FindingSpan], for_s: int, now_ns: int) -> bool:
-    """Return whether the spans cover `for_s` seconds of the last `2 * for_s`."""
+    """Return whether the spans cover at least half of the last `2 * for_s` seconds."""
     first_ns = now_ns - 2 * for_s * NS
     periods = ((max(first_ns, span.last_ns - round(span.held_s * NS)), span.until_ns) for span in spans)
     return covered_ns(periods) >= for_s * NS

@@ -7,7 +7,7 @@ reported value is stored with its source observation, and those observations can
 All versions must therefore keep the `now_ns` and `observers` state fields, and each observer's `source`.
 
 An untrusted checkpoint may pass type validation and still violate the reducer's invariants. Only running the reducer
-reveals this, so if it fails on a restored state, `with_repair` rebuilds the state in the same way.
+reveals this. If the reducer raises on a restored state, `with_repair` rebuilds the state from the stored observations.
 """
 
 import logging

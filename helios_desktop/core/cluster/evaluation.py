@@ -175,10 +175,10 @@ def _trigger_fields(observer: ObserverState) -> tuple[object, ...]:
 
 
 def _with_earliest_time(event: Event, observer: ObserverState) -> Event:
-    """Widen an event's time range to allow for the delay of the previous status.
+    """Return the event with its earliest possible time (`after_ns`) corrected for delivery delay.
 
-    `Event.after_ns` is the earliest time at which the event can have happened. If it is the previous status's arrival
-    time, replace it with the earliest time at which the server may have generated that status.
+    This applies only if `after_ns` is the arrival time of the previous status. The corrected value is the earliest time
+    at which the server could have generated that status.
     """
     status = observer.report.status
     if status is None or event.after_ns != status.at_ns:
@@ -352,8 +352,8 @@ def _update_leaderships(evidence: Evidence, leadership: Leadership) -> tuple[Lea
 def _was_election_observed(evidence: Evidence, leadership: Leadership) -> bool:
     """Return whether the monitor observed the current leader's election, rather than finding it already elected.
 
-    That is the case if the leader has just restarted, or recently reported an earlier term or no leader. If the leader
-    is not reporting, the other members' statuses are checked instead.
+    True if the leader has just restarted. Also true if one of its recent statuses shows an earlier term or no leader.
+    If the leader is not reporting, the other members' statuses are checked instead.
     """
     leader = evidence.observers.get(leadership.leader or "")
     if leader and leader.report.restart and evidence.now_ns - leader.report.restart.at_ns <= leader.valid_ns:
@@ -388,8 +388,8 @@ def _apply_rules(context: RuleContext) -> list[Finding]:
 def _explains(rule: Rule, context: RuleContext, node: str) -> bool:
     """Return whether a finding from `rule` suppresses lower-priority causes for `node`.
 
-    It does, with two exceptions. A recurring pattern does not hide the cause of a lost member, because each individual
-    loss must still be recorded. Planned maintenance does not hide the problems of a member that is not lost.
+    For a lost member, the result is True unless the rule detects a recurring pattern, because each individual loss must
+    still be recorded. For any other member, the result is True unless the rule detects planned maintenance.
     """
     is_lost = node in context.members and context.members[node].is_lost
     return not rule.is_pattern if is_lost else not rule.is_planned
@@ -457,9 +457,9 @@ def _tolerance(
 
 
 def _reasons(findings: Sequence[Finding], members: Iterable[MemberHealth]) -> tuple[Reason, ...]:
-    """Collect the reasons from findings and members, most severe first.
+    """Collect the reasons for the cluster's health level from its findings and members, most severe first.
 
-    A lost member's own reason is omitted if a finding already explains it.
+    A lost member's own reason is omitted if a finding already covers that member.
     """
     reasons = []
     explained_nodes: set[str] = set()
@@ -556,7 +556,7 @@ def _leader_events(
 def _is_leader_unconfirmed(state: ClusterState, old: LeadershipSpan, new: LeadershipSpan) -> bool:
     """Return whether the new leader is known only from members that may have been partitioned.
 
-    If so, the election may have happened much earlier.
+    If so, the election could have happened long before these members reported it.
     """
     observers = state.observers.values()
     is_claimed = any(observer.node == new.leader and observer.report.has_role(Role.LEADER) for observer in observers)
@@ -574,8 +574,8 @@ def _leader_lost(old: LeadershipSpan, state: ClusterState, observation: Observat
 def _elected_after_ns(before: ClusterState, new: LeadershipSpan, reporter: str, outage_ns: int | None) -> int | None:
     """Return a lower bound for the election time, or None if unknown.
 
-    If `reporter` is the new leader, use its last status from before the election. A follower's status is less reliable,
-    because it may learn of the election late. In that case, use the start of the outage (`outage_ns`) if there was one.
+    If `reporter` is the new leader, use its last status from before the election. If `reporter` is a follower, prefer
+    the start of the outage (`outage_ns`), because followers can learn of an election late.
     """
     observer = before.observers.get(reporter)
     if observer is None:

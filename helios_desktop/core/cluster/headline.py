@@ -22,7 +22,7 @@ from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS, EpochNs
 
 _JOINING_NS: Final = 2 * NS
-"""Grace period before reports about a newly added member are expected."""
+"""Grace period during which a newly added member is not yet expected to be reachable."""
 _FIRST_STATUS_NS: Final = 4 * NS
 """Time to wait for a member's first status. Long enough for the status request to time out."""
 _MAX_CAUSES: Final = 2
@@ -150,7 +150,10 @@ def summarize_connections(state: ClusterState) -> ClusterHealth:
 
 
 def headline_incident(state: ClusterState, health: ClusterHealth) -> Incident | None:
-    """Return the open incident for the most important problem in `health`, or None if no problem has one."""
+    """Return the open incident that matches the most important problem in `health`.
+
+    Problems without an open incident are skipped. Returns None if nothing matches.
+    """
     problems = (finding for finding in health.findings if finding.level is not Health.HEALTHY)
     for finding, incident in product(problems, reversed(state.open_incidents)):
         if any(span.is_lasting and span.cause == finding.cause for span in incident.spans):
@@ -229,7 +232,7 @@ def _writes_text(context: RuleContext, tolerance: int | None) -> str:
 
 
 def _may_be_ongoing(incident: Incident, context: RuleContext) -> bool:
-    """Return whether an incident may still be ongoing, because the reports needed to check it are missing."""
+    """Return whether missing reports make it impossible to confirm that the incident has ended."""
     spans = (span for span in incident.spans if span.is_lasting and span.severity > Severity.NOTICE)
     return not all(RULES[span.cause].is_visible(context, span.node) for span in spans if span.cause in RULES)
 

@@ -1,8 +1,8 @@
 """Detect servers that belong to a different cluster, and ignore their reports.
 
-etcd reports a cluster ID. The Helios protocol has none, so gateways are grouped if their member lists overlap and they
-are either both real or both simulated. The largest group is treated as the cluster. A node with neither data nor peers
-is left out of the grouping.
+etcd reports a cluster ID. The Helios protocol has none, so gateways are grouped if their member lists overlap. Real and
+simulated gateways are never grouped together. The largest group is treated as the cluster. A node with neither data nor
+peers is left out of the grouping.
 """
 
 from collections.abc import Mapping
@@ -157,7 +157,7 @@ def _switch_cluster(
     new: Mapping[str, ObserverState],
     observation: Observation,
 ) -> IdentityCheck:
-    """Adopt the `new` gateways as the cluster, and mark the `old` gateways as foreign.
+    """Switch to the cluster of the `new` gateways, and mark the `old` gateways as belonging to a different cluster.
 
     `old` maps observer names to member lists.
     """

@@ -48,8 +48,8 @@ class NodeContext:
     def status_message(self) -> Status:
         """The node's last Helios status message, or an empty `Status` if there is none.
 
-        Read display-only fields from this message. A change to such a field does not invalidate the health cache, so a
-        cached copy could be stale. Strings are untrusted input, so format them with `safe_name`.
+        Read display-only fields from this message rather than from the cached health evaluation, which is not refreshed
+        when such a field changes. Strings are untrusted input, so format them with `safe_name`.
         """
         # The reader's memory outlives a discarded report, as when the address now leads to another cluster.
         if self.status is None or self.observer.memory is None:
@@ -166,8 +166,8 @@ def _p99_latency_ms(context: NodeContext) -> float | None:
 def _uptime_ns(context: NodeContext) -> int | None:
     """Return the last reported uptime plus the time since that report.
 
-    If the next report is overdue, no time is added. Return None if the uptime is unknown or the node may not be
-    running.
+    If the next report is overdue, no time is added. Return None if the uptime is unknown or the node is stopped. Also
+    return None if its reports are stale, because it may no longer be running.
     """
     # A partitioned node still runs and reports, whereas a silent one may be dead.
     is_silent = context.is_stale and (context.node.is_stale or is_state_old(context.state, context.now_ns))

@@ -25,8 +25,8 @@ def last_seen_in(state: ClusterState) -> LastSeen | None:
     """Summarize a run's final state (members, leader and start times) for `first_tick`.
 
     Returns:
-        The summary. If the run never learned the members, this is the previous run's summary, if any. For simulations
-        it is None, so that a real cluster is never compared with a simulated one.
+        The summary. A run that never received a member list passes on the previous run's summary, if any. A simulated
+        run gives None, so that a real cluster is never compared with a simulated one.
     """
     if state.is_simulated:
         return None
@@ -120,7 +120,11 @@ def compare_with_last_run(
 
 
 def _compare_at_tick(state: ClusterState, seen: LastSeen, observation: Observation) -> tuple[LastSeen, list[Event]]:
-    """Compare the term, members and start times, and return the values still pending and the resulting events."""
+    """Compare the current term, members and start times with the previous run's values in `seen`.
+
+    Returns:
+        A copy of `seen` without the values that have now been compared, and an event for each change.
+    """
     events: list[Event] = []
 
     if seen.term and seen.leader is None:

@@ -322,7 +322,10 @@ def _evict_observer_if_full(state: ClusterState, observer: str) -> ClusterState:
 
 
 def _observer(state: ClusterState, name: str, announced_source: str) -> ObserverState:
-    """Get or create the named observer, reinitializing its reader state if it announces a different source."""
+    """Get or create the named observer.
+
+    If `announced_source` differs from the observer's current source, the observer's reader state is reset.
+    """
     observer = state.observers.get(name)
     if announced_source in READERS:
         source = announced_source
@@ -498,7 +501,10 @@ def _apply_tick(state: ClusterState, observation: Observation) -> ReducerResult:
 
 
 def _node_of(state: ClusterState, observer: ObserverState) -> str:
-    """Return the observer's node ID, falling back to its `?node=` parameter before the first status."""
+    """Return the ID of the node that an observer reports on, or "" if unknown.
+
+    Before the first status, the observer's name (the `?node=` parameter of its URL) is used if it is a member ID.
+    """
     if observer.node is not None:
         return observer.node
     return observer.name if observer.name in state.members else ""

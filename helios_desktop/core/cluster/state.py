@@ -185,7 +185,7 @@ class ConnectionState(Struct, frozen=True, gc=False):
     failure: Cause = Cause.NONE
     """Cause of the last failure, retained during retries. `UNREACHABLE` if a proxy cannot reach the server."""
     lost_ns: EpochNs | None = None
-    """Time of the first consecutive failure. Cleared along with `failure` when messages resume."""
+    """Time at which the current streak of failures started. Cleared along with `failure` when messages resume."""
     login_path: str = ""
     """URL path of the last successful login, or "". Preserved across reconnects."""
     is_catching_up: bool = False
@@ -214,8 +214,8 @@ class Traffic(Struct, frozen=True, gc=False):
     clock_offset_ns: OffsetNs | None = None
     """Offset of the server's clock from the local clock, positive if the server is ahead.
 
-    The offset is measured with a ping, so it is only accurate to within the round-trip time. The estimate closest to
-    zero is used, so that network delay is not mistaken for clock skew.
+    The offset is measured with a ping, so it is only accurate to within the round-trip time. Within that range, the
+    value closest to zero is used, so that network delay is not mistaken for clock skew.
     """
 
     @property
@@ -232,9 +232,9 @@ class Freshness(Struct, frozen=True, gc=False):
     steady_ns: EpochNs | None = None
     """Start of the current streak of on-time statuses, or None before the first status."""
     is_stale: bool = True
-    """Whether no status has arrived on this connection, or the last is older than `ObserverState.stale_after_ns`."""
+    """True if the last status is older than `ObserverState.stale_after_ns`, or if this connection has had none."""
     is_silent: bool = False
-    """Whether a `status_timeout` event was emitted without a subsequent `status_resumed`."""
+    """True from the server's `status_timeout` event until the matching `status_resumed` event."""
 
 
 class IntervalMean(Struct, frozen=True, gc=False):
@@ -322,7 +322,7 @@ class ObserverState(Struct, frozen=True, gc=False):
     not_understood: Sourced[str] | None = None
     """Reason why the last unparsable message was rejected. The attached observation contains the message, truncated."""
     skipped: str = ""
-    """Fields most recently skipped because of an invalid type or size."""
+    """Comma-separated names of the message fields most recently skipped because of an invalid type or size."""
     error: Sourced[str] | None = None
     """The server's last `error` message."""
 
@@ -380,7 +380,8 @@ class ObserverState(Struct, frozen=True, gc=False):
     def last_activity_ns(self) -> EpochNs | None:
         """Time of the last message that showed the member to be alive.
 
-        If a gateway sends only pongs and errors, they are ignored, because they show only that the gateway is alive.
+        Pongs and errors do not count while the gateway sends no statuses, since they show only that the gateway is
+        alive.
         """
         if self.answers_without_status:
             return self.freshness.last_status_ns or self.connection.connected_ns
@@ -388,7 +389,7 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def gone_ns(self) -> int:
-        """The latest time at which an unresponsive member can have gone down, or 0 if unknown.
+        """Upper bound on the time at which an unresponsive member went down, or 0 if unknown.
 
         This is when the connection failed or the next message was due, whichever came first. The property does not
         check whether the member is actually down.
@@ -418,7 +419,7 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def is_tunnel_in_doubt(self) -> bool:
-        """Whether the connection fails at a tunnel or forwarded port, leaving the member's own state unknown."""
+        """Whether the connection failure might be caused by a tunnel or forwarded port rather than by the member."""
         return self.connection.diagnosis is Diagnosis.FORWARDED_PORT
 
     @property
@@ -428,7 +429,11 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def is_down(self) -> bool:
-        """Whether the connection is in backoff, or the server is stale and its last status request timed out."""
+        """Whether the server appears to be down.
+
+        True while the monitor is waiting to retry a failed connection. Also true if the status is stale and the last
+        status request timed out.
+        """
         return self.connection.phase is Phase.BACKOFF or (self.freshness.is_stale and self.report.timed_out is not None)
 
 
@@ -727,7 +732,7 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def server(self) -> str:
-        """User-facing term for this cluster's servers: "member" or "server"."""
+        """User-facing term for an endpoint that the monitor connects to: "member" or "server"."""
         return next((observer.server for observer in self.observers.values()), "server")
 
     @property
@@ -758,7 +763,10 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def active_observers(self) -> list[ObserverState]:
-        """Observers relevant to gaps, warnings and alerts, excluding removed nodes and former addresses."""
+        """All observers except those of removed nodes and former addresses.
+
+        Only active observers are considered for gaps, warnings and alerts.
+        """
         return [observer for observer in self.observers.values() if self._is_active(observer)]
 
     def _is_active(self, observer: ObserverState) -> bool:
@@ -841,7 +849,7 @@ def assess(state: ClusterState, now_ns: EpochNs | None = None) -> ClusterHealth:
 
 
 def is_state_old(state: ClusterState, now_ns: EpochNs) -> bool:
-    """Return whether the last observation, ticks included, was more than `STALE_AFTER_NS` before `now_ns`.
+    """Return whether more than `STALE_AFTER_NS` has passed at `now_ns` since the last observation or tick.
 
     An old state must not be shown as current.
     """

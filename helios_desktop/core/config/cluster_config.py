@@ -173,10 +173,10 @@ class ClusterConfig:
         return [self.scope.describe_change(destination) for destination in self.unapproved]
 
     def is_approved(self, address: Address) -> bool:
-        """Return whether a server may receive the credentials.
+        """Return whether a server is approved to receive the credentials.
 
-        An automatically discovered etcd member is approved only if all configured servers are, because any of them
-        could have supplied its address.
+        The address of an automatically discovered etcd member could have come from any configured server. Such a member
+        is therefore approved only if every configured server is approved.
         """
         if self.credentials.scope is None or not self.credentials.has_secret:
             return True
@@ -201,10 +201,10 @@ class ClusterConfig:
         return replace(self, addresses=(*self.addresses, *new_addresses), credentials=self.scoped_credentials())
 
     def with_reloaded(self, credentials: Credentials) -> "ClusterConfig":
-        """Return a copy that uses credentials that were reread from their file or the keyring.
+        """Return a copy with credentials that were reloaded from their file or the keyring.
 
-        Destinations that the user has approved since startup stay approved, unless the credentials have changed and
-        come with their own scope.
+        Destinations that the user has approved since startup normally stay approved. However, if the credentials have
+        changed and have their own scope, only that scope applies.
         """
         scope = credentials.scope
         if scope is None:

@@ -49,7 +49,7 @@ _OPTIONS: Final = (
 
 
 def endpoint_addresses(endpoints: str) -> str:
-    """Return the text of `--endpoints` with the scheme that marks each address as an etcd member.
+    """Add the etcd scheme to each address in the value of `--endpoints`, and return the result.
 
     Raises:
         click.UsageError: This installation does not support etcd.

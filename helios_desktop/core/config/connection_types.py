@@ -97,7 +97,10 @@ def connection_type_of(addresses: Sequence[Address]) -> ConnectionType:
 
 
 def guess_connection_type(text: str, chosen: ConnectionType) -> ConnectionType:
-    """Infer the connection type from the first address in `text`, or keep `chosen` if it is ambiguous or invalid."""
+    """Infer the connection type from the first address in `text`.
+
+    Return `chosen` if the address is ambiguous or invalid.
+    """
     first = next(iter(_parts(text)), "")
     try:
         found = connection_type_of([parse_address(first)])
@@ -109,7 +112,7 @@ def guess_connection_type(text: str, chosen: ConnectionType) -> ConnectionType:
 
 
 def _parts(text: str) -> tuple[str, ...]:
-    """Split the input into addresses, or extract the address if the input is a link."""
+    """Split the input into addresses, or extract the address if the input is a `helios://` link."""
     with suppress(LinkError):
         return (parse_link(text),)
     return split_addresses(text)

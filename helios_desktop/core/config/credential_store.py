@@ -44,7 +44,9 @@ class _ScopeEntry(Struct):
 
 
 class CredentialStore:
-    """Store for the credentials of saved clusters. Its coroutines may wait for the user to unlock the keyring.
+    """Store for the credentials of saved clusters.
+
+    If the keyring is locked, the async methods might not return until the user unlocks it.
 
     Args:
         saved_clusters: Determines the location of the legacy scopes file.
@@ -60,8 +62,8 @@ class CredentialStore:
 
         Returns:
             The credentials, which are empty if the cluster has neither a username nor a token. None means that the user
-            must be asked for the password, because the cluster has a username but no stored secret. None is never
-            returned if `cluster.is_unsupported` is true.
+            must be asked for the password, because the cluster has a username but no stored secret. No password is
+            requested for a cluster that this installation cannot connect to (`is_unsupported`).
         """
         token = None
         password = None
@@ -145,7 +147,7 @@ class CredentialStore:
     # Legacy scopes
 
     def pin_legacy_scope(self, cluster: SavedCluster) -> frozenset[Destination]:
-        """Return the hosts approved for a secret saved by version 0.8.0, which stored no scope.
+        """Record and return the approved hosts for a secret saved by version 0.8.0, which stored no scope.
 
         The first call records the cluster's current hosts in the legacy scopes file. Call this before editing the
         cluster, so that newly added hosts are not approved too. If the file is unreadable, no host is approved.

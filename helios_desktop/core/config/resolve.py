@@ -120,9 +120,9 @@ async def resolve_cluster(
 ) -> ClusterConfig:
     """Resolve command line options to a cluster configuration, including credentials and TLS settings.
 
-    Secrets are looked up in files on the command line, in the environment, and in the keyring (for a saved cluster). If
-    there is none, `prompt` asks for the password. Prompting happens last, after all other validation. Without a
-    username, no secret is needed.
+    Secrets are looked up in the files named on the command line, in the environment, and in the keyring (for a saved
+    cluster). If no secret is found, `prompt` asks for the password. Prompting happens last, after all other validation.
+    Without a username, no secret is needed.
 
     Args:
         source: The options, which override the values of a saved cluster. Must not select the demo.

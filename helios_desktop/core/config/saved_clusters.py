@@ -124,9 +124,10 @@ class SavedCluster(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fiel
 
     @property
     def needs_secret(self) -> bool:
-        """Whether the cluster may have a saved secret: it has a username, or addresses that accept tokens.
+        """Whether the keyring might contain a secret for this cluster.
 
-        Also True if an address is invalid. If False, do not open the keyring, since it may be locked.
+        True if the cluster has a username, an address that accepts tokens, or an invalid address. If False, skip the
+        keyring lookup, which could show a needless unlock prompt.
         """
         try:
             return bool(self.username) or accepts_tokens(parse_addresses("\n".join(self.addresses)))
@@ -151,7 +152,10 @@ class SavedClusterError(Exception):
 
 
 class FileEdit(Struct, frozen=True):
-    """The whole text of `profiles.toml` before and after a change, which `SavedClusters.restore` uses to undo it."""
+    """The full text of `profiles.toml` before and after a change.
+
+    Used by `SavedClusters.restore` to undo the change.
+    """
 
     before: str
     after: str
@@ -217,7 +221,10 @@ class SavedClusters:
             return self._edit(lambda text: without_table(text, _SECTION, saved_id))
 
     def restore(self, saved_cluster: SavedCluster, removal: FileEdit) -> None:
-        """Undo `remove`. If the file was changed since, the cluster is added at its end.
+        """Undo `remove`.
+
+        If the file has changed since the removal, the cluster is appended instead of returning to its original
+        position.
 
         Args:
             saved_cluster: The cluster that was removed.

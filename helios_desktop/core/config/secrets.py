@@ -168,7 +168,7 @@ class Secrets:
         This can wait about `GIVE_UP_AFTER_S` for the user to unlock the keyring.
 
         Returns:
-            The secret, or None if there is none, or the keyring fails or remains locked.
+            The secret, or None if it is not stored. Also None if the keyring fails or remains locked.
         """
         async with self._lock:
             secret = self._memory.get((saved_id, kind))
@@ -262,7 +262,10 @@ class Secrets:
         return self._keyring
 
     async def _call(self, call: Callable[[], T], default: T) -> T:
-        """Call the keyring. Return `default` if it raises, takes too long, or still has an earlier prompt open."""
+        """Run a keyring call and return its result, or `default` if the call raises or times out.
+
+        If an earlier unlock prompt is still unanswered, return `default` without making the call.
+        """
         if self._has_open_prompt:
             return default
         result = _call_in_thread(call, default)
@@ -283,9 +286,10 @@ def _name(saved_id: str, kind: SecretKind) -> str:
 
 
 def _call_in_thread(call: Callable[[], T], default: T) -> asyncio.Future[T]:
-    """Call the keyring in a new thread. The result is `default` if it raises.
+    """Start a keyring call in a new thread, and return a future for its result.
 
-    It is a daemon thread, so that an unanswered prompt does not prevent the process from exiting.
+    The future resolves to `default` if the call raises. A daemon thread is used, so that an unanswered prompt does not
+    prevent the process from exiting.
     """
     loop = asyncio.get_running_loop()
     done: asyncio.Future[T] = loop.create_future()

@@ -18,7 +18,9 @@ from msgspec import NODEFAULT, Struct, inspect
 
 
 class Setting(Struct, frozen=True):
-    """The declaration of one setting. The fields from `title` on are the arguments of `setting_info`.
+    """The declaration of one setting.
+
+    All fields except `path`, `type` and `default` come from the arguments of `setting_info`.
 
     Attributes:
         path: The section and the key in the file, such as ("window", "theme").
@@ -54,7 +56,10 @@ class Setting(Struct, frozen=True):
         return _as_toml(self.type, value)
 
     def as_lines(self) -> list[str]:
-        """Return the TOML lines that set the default value, or the example if the setting is a table."""
+        """Return TOML lines that show this setting with its default value.
+
+        `example` is shown instead if the setting is a table or its default is None.
+        """
         if isinstance(self.type, inspect.DictType):
             return [f"[{'.'.join(self.path)}]", self.example]
         if self.default is None:  # TOML has no null
@@ -86,7 +91,7 @@ class Section(Struct, frozen=True):
 
 
 def sections_of(root: type[Struct]) -> tuple[Section, ...]:
-    """Return the sections of `root`. Each of its fields is a Struct of settings."""
+    """Return one `Section` for each field of `root`, the top-level settings struct."""
     return tuple(_section(field) for field in _fields(inspect.type_info(root)))
 
 

@@ -99,7 +99,8 @@ def with_setting(text: str, setting: Setting, value: object) -> str:
     Args:
         text: The file's TOML text.
         setting: The setting to change.
-        value: The new value. The default removes the setting's line, and a mapping replaces its whole table.
+        value: The new value. If it equals the default, the setting's line is removed. A mapping replaces the setting's
+            whole table.
 
     Raises:
         EditError: The text is not valid TOML, or its formatting cannot be edited.

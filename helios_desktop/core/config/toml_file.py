@@ -64,11 +64,13 @@ def config_path(name: str, folder: Path | None) -> Path:
 
 
 def read_config_text(path: Path, *, must_exist: bool = False) -> str:
-    """Read a UTF-8 file, preserving its line endings. Return "" if the file is missing.
+    """Read a UTF-8 file, preserving its line endings.
+
+    Return "" if the file is missing, unless `must_exist` is set.
 
     Raises:
-        FileError: The file is unreadable, is not UTF-8, or is missing and `must_exist` is set. Also raised when running
-            as root if another user can modify the file.
+        FileError: The file is unreadable or not UTF-8, or a required file is missing. When running as root, a file that
+            another user can modify is also rejected.
     """
     try:
         path.stat()  # a missing file is not an error, even in an untrusted folder
@@ -128,7 +130,9 @@ def parse(text: str) -> dict[str, Any]:
 
 
 def line_of(text: str, path: Sequence[str]) -> int:
-    """Return the 1-based line number of a key or table, falling back to its nearest parent and then to 1.
+    """Return the 1-based line number of a key or table.
+
+    If `path` is not found, return the line of its nearest parent table, or 1 if no parent is found either.
 
     Args:
         text: The TOML text.
@@ -312,7 +316,11 @@ def _parsed(text: str) -> dict[str, Any]:
 
 
 def _table(data: dict[str, Any], path: Sequence[str]) -> dict[str, Any]:
-    """Return the table at `path` in `data`, creating it if needed. Raises `EditError` if it is not a table."""
+    """Return the table at `path` in `data`, creating any missing tables.
+
+    Raises:
+        EditError: A name in `path` refers to a value that is not a table.
+    """
     for name in path:
         data = data.setdefault(name, {})
         if not isinstance(data, dict):

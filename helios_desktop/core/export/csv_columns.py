@@ -25,10 +25,10 @@ _FORMULA_STARTS: Final = {
     delimiter: re.compile(rf"\A(?=[\t\r\n])|(?:\A|[{others}|\r\n]){_FORMULA}")
     for delimiter, others in {",": ";\t", "\t": ";,"}.items()
 }
-"""Patterns that find where a spreadsheet could read a formula in a cell, keyed by the file's delimiter.
+"""Patterns that match the start of a potential formula in a cell, keyed by the file's delimiter.
 
-A formula can also start in the middle of a cell, as in `a;=1+1`. A spreadsheet that expects semicolons would split this
-cell in two, even if it is quoted.
+A formula can also start in the middle of a cell. For example, a spreadsheet that expects semicolons splits `a;=1+1`
+into two cells, even if the text is quoted.
 """
 _SEPARATOR_IN_JSON: Final = re.compile(f"[;|]{_FORMULA}")
 _COERCIBLE: Final = re.compile(
@@ -89,15 +89,18 @@ def csv_header() -> str:
 
 
 def spreadsheet_time(at: datetime) -> str:
-    """Return a time like `2026-11-23 10:31:00.123` for spreadsheets. The zone is dropped without conversion."""
+    """Format a time for spreadsheets, such as `2026-11-23 10:31:00.123`.
+
+    The time stays in its own time zone, and the UTC offset is omitted.
+    """
     return at.replace(tzinfo=None).isoformat(" ", "milliseconds")
 
 
 def subjects_of(row: Row, event: Event | None) -> tuple[str, ...]:
     """Return the names to show in a row's node column.
 
-    These are the row's nodes. If it has none, the server that sent the event is used, or "cluster" as a last resort.
-    `event` is the row's underlying event, or None for rows without one, such as notes.
+    A row without nodes shows the server that sent `event`, or "cluster" if no server did. `event` is None for rows that
+    have no underlying event, such as notes.
     """
     server = "" if event is None or event.is_derived else subject_of(event)
     return row.nodes or (server or "cluster",)

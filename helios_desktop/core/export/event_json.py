@@ -36,8 +36,8 @@ def row_record(row: Row, event: Event | None) -> dict[str, object]:
     time. The optional keys are:
 
     - `nodes`: the affected nodes, if there is more than one.
-    - `duration`: the duration as displayed in the GUI.
-    - `duration_s`: a lower bound on the duration.
+    - `duration`: the duration as text, as displayed in the GUI.
+    - `duration_s`: a lower bound on the duration, in seconds.
     - `end`: the end time, or "unknown".
     - `ongoing`: true if the row had not ended.
     """
@@ -127,7 +127,7 @@ def event_data(event: Event) -> tuple[Any, dict[str, Any]]:
 def evidence_record(observation: Observation) -> dict[str, object]:
     """Return a JSON object that identifies an observation, without including its text.
 
-    The keys are `reported_by`, `connection` (the connection counter), `received_at` and `kind`. A message also has
+    The keys are `reported_by`, `connection` (the connection number), `received_at` and `kind`. A message also has
     `type`. A REST response or log line also has `source`, and a connection change also has `phase`.
     """
     record: dict[str, object] = {

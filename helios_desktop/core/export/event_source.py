@@ -133,10 +133,10 @@ class SourceReader:
         return self.timeline.with_events(self.query)
 
     def observations(self) -> Iterator[Observation]:
-        """Yield the raw server messages and connection changes behind the selected rows.
+        """Yield the raw server messages and connection changes that produced the selected rows.
 
-        Duplicates and clock ticks are omitted. If the query is only a time range and there is a
-        recording, all observations in that range are yielded, including those that led to no row.
+        Duplicates and clock ticks are omitted. If the source has a file and the query filters only by time, all
+        observations in that range are yielded. This includes those that produced no row.
         """
         event_filter = self.query.filter
         live = self.source.live

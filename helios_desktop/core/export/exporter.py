@@ -77,12 +77,14 @@ def _open_source(source: EventSource, query: Query) -> Iterator[SourceReader]:
 
 
 def first_lines(source: EventSource, request: ExportRequest, limit: int) -> list[str]:
-    """Return the first lines of an export as a preview, without the header. Call this in a worker thread.
+    """Return the first lines of an export as a preview. Call this in a worker thread.
+
+    The header is omitted, and each line keeps its line ending.
 
     Args:
         source: The data to export.
         request: The format and the selection.
-        limit: The maximum number of lines. Line endings are included.
+        limit: The maximum number of lines.
 
     Raises:
         ExportError: The source cannot be read, or the regular expression is invalid or too slow.

@@ -45,8 +45,12 @@ _decode_as_go: Final[Callable[[str], Any]] = msgspec.json.Decoder(float_hook=_pa
 def frame_line(observation: Observation) -> str:
     """Format an observation as a newline-terminated JSON line.
 
-    The keys are `received_at` (RFC 3339), `reported_by`, `connection` (the epoch), `kind`, `text` (unchanged),
-    `source` (a REST request, or a log's `file:line`) and `status` (HTTP). The last two are null if they do not apply.
+    The keys are `received_at` (RFC 3339), `reported_by`, `kind` and the following:
+
+    - `connection`: the 1-based connection number, or 0 before the first connection.
+    - `text`: the observation's text, unchanged.
+    - `source`: the REST request or the log's `file:line`, or null for other kinds.
+    - `status`: the HTTP status of a REST response, or null for other kinds.
     """
     is_rest = observation.kind is Kind.REST
     record = {
@@ -62,10 +66,11 @@ def frame_line(observation: Observation) -> str:
 
 
 def log_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
-    """Format a row like the documented Go client's log: a whole-second timestamp, then JSON with sorted keys.
+    """Format a row as a log line in the style of the Go client in the Helios documentation.
 
-    The JSON is the received message plus the row's `summary`, `node`, `nodes`, `duration` and `end`, where set. If the
-    row has no message, a substitute is built from its `type`, `timestamp`, `data`, `reported_by` and `derived` fields.
+    The line is a whole-second timestamp followed by JSON with sorted keys. The JSON is the received message plus the
+    row's `summary`, `node`, `nodes`, `duration` and `end`, where set. If the row has no message, a substitute is built
+    from its `type`, `timestamp`, `data`, `reported_by` and `derived` fields.
 
     Args:
         row: The timeline row.
@@ -190,8 +195,8 @@ def format_of(name: str | PurePath, otherwise: Format) -> Format:
 
     Args:
         name: The file name. Case does not matter.
-        otherwise: Format to return for an unknown extension. It also breaks the tie if it is one of several formats
-            that use the extension, as with `.jsonl`.
+        otherwise: Format to return for an unknown extension. Also preferred over other formats that share its
+            extension, such as `.jsonl`.
     """
     suffix = PurePath(name).suffix.lower()
     return next((found for found in (otherwise, *Format) if found.suffix == suffix), otherwise)

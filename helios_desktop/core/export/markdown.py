@@ -1,4 +1,7 @@
-"""Markdown export: a summary, the export's scope, and a timeline table with repeated rows grouped as in the GUI."""
+"""Markdown export, consisting of a summary, the export's scope and a timeline table.
+
+Repeated rows are grouped as in the GUI.
+"""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -29,7 +32,10 @@ _MAX_GAPS: Final = 20
 _MAX_CELL: Final = 1_000
 _MAX_PARAGRAPH: Final = 4_000
 _GROUP_BATCH_SIZE: Final = 50_000
-"""Number of rows to group at a time, because a week of periodic messages would not fit in memory."""
+"""Number of rows per batch when grouping repeated rows.
+
+Batching is needed because a week of periodic messages would not fit in memory.
+"""
 _MARKUP: Final = re.compile(r"[\\`*\[\]<>|~&]|(?<![^\W_])_|_(?![^\W_])")  # _ is literal inside a word
 _TOKEN: Final = re.compile(r"[^\s\\`|<>\[\]()]+|\S")
 _LINK: Final = re.compile(r"//|www\.|@|\w\.[^\W\d]{2}", re.IGNORECASE)
@@ -53,8 +59,8 @@ def markdown_header(reader: SourceReader, meta: ExportMetadata, zone: tzinfo | N
 def _end_states(reader: SourceReader, meta: ExportMetadata) -> Sequence[ClusterState]:
     """Return each session's last cluster state within the exported time range.
 
-    For a live cluster, a range that ends in the past is looked up in the journal. If there is no journal, the current
-    state is returned with its health and open incidents cleared.
+    If the cluster is live but the range ends in the past, the states are read from the journal. Without a journal, only
+    the current state is available, so that state is returned with its health and open incidents cleared.
     """
     live = reader.source.live
     if meta.span_ns is None:

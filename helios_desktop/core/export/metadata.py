@@ -27,15 +27,19 @@ from helios_protocol.timestamps import NS_PER_MS, EpochNs, format_timestamp, tim
 _NOT_COUNTS: Final = frozenset({"node_id", "protocol", "clock_offset_ms"})
 """Keys in a gateway's data quality statistics that are not counts, and so must not be summed across sessions."""
 _DOWNTIME_CAUSES: Final = frozenset({"stopped", "frozen", "silent"})
-"""Fault causes that mean a node was down, so losing the connection to it does not count as missing data.
+"""Fault causes that mean a node was down.
 
-Slow and partitioned nodes are not included, because they still produce events that an export can miss.
+A disconnection during such a fault does not count as missing data. Slow and partitioned nodes are not considered down,
+because they still produce events that an export can miss.
 """
 
 
 @dataclass(frozen=True)
 class RecordingCounts:
-    """Per-type counts of exported rows or observations, and their first and last timestamps, if any."""
+    """Counts of exported rows or observations by type, plus the time range covered.
+
+    `first_ns` and `last_ns` are None if nothing was exported.
+    """
 
     by_type: Mapping[str, int]
     first_ns: int | None
@@ -58,7 +62,7 @@ class ExportMetadata:
         query: Row selection, or None for all rows.
         gaps: Periods in which data from a gateway is missing.
         downtime_gaps: Gaps that the timeline already reports as node downtime.
-        unrecorded: Periods that were not recorded, or only partially.
+        unrecorded: Periods that are wholly or partly missing from the recording.
         notes: User notes in the range.
         quality: Counts of lost and malformed messages (see `merged_quality`). They are cumulative per session, so they
             may include messages from before the range.
@@ -151,7 +155,9 @@ def _span_ns(opened: SourceReader) -> RangeNs | None:
 
 
 def states_of(reader: JournalReader, event_filter: EventFilter, *, without_last: bool = False) -> list[ClusterState]:
-    """Return each session's final state in the selected range, excluding gaps that predate the recording.
+    """Return each session's final state in the selected range.
+
+    Gaps that predate the recording are removed from the returned states.
 
     Args:
         reader: The journal or recording.

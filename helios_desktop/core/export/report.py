@@ -63,7 +63,10 @@ _NAME_LENGTH: Final = 18
 TEMPLATE: Final = "report.html.j2"
 STYLE: Final = "report.css"
 _MAX_GROUPED: Final = 10_000
-"""Maximum number of rows per kind to load. Above this, loading is too slow and the rows are only counted."""
+"""Maximum number of rows of one kind to load for the *What happened* section.
+
+A kind with more rows is only counted, because loading would be too slow. Outages, faults and election wins are exempt.
+"""
 _PARTS_PER_WRITE: Final = 100
 _SYMBOLS: Final = {
     "critical": "M3 3L13 13M13 3L3 13",
@@ -223,8 +226,8 @@ def _incidents_to_describe(summary: RangeSummary, about: tuple[str, int] | None)
 def _end_state(incident: ReportedIncident) -> ClusterState:
     """Return the cluster state at the end of the incident's last recording session.
 
-    Unless the incident is still ongoing, the state's open incidents are cleared. An incident that was open when an
-    earlier session stopped was no longer monitored, so it must not be described as ongoing.
+    The state's `open_incidents` is cleared unless this incident is ongoing. Otherwise, an incident that was open when
+    an earlier session stopped would be described as ongoing, although monitoring had ended.
     """
     return incident.session.end if incident.row.is_open else replace(incident.session.end, open_incidents=())
 
@@ -236,7 +239,10 @@ def _overlap(wanted: RangeNs, span: RangeNs) -> RangeNs:
 
 
 def _read_rows(timeline: Timeline, event_filter: EventFilter, job: Job) -> tuple[list[tuple[Row, Event | None]], str]:
-    """Return up to `MAX_EVENTS` matching rows with their events, and a note giving the total."""
+    """Return up to `MAX_EVENTS` matching (row, event) pairs and a caption.
+
+    The caption gives the total number of matches and says which rows were omitted.
+    """
     kinds = Query(filter=event_filter).listed_kinds
     counts = timeline.counts(event_filter, kinds)
     note = f"{count_text(counts.total(), 'event')}."
@@ -313,7 +319,10 @@ def _symbol(row: Row) -> str:
 
 
 def _with_truncated_evidence(event: Event) -> Event:
-    """Return a copy of the event with its raw messages deduplicated, truncated and stored only in `evidence`."""
+    """Return a copy of the event with its raw messages truncated and deduplicated.
+
+    All messages are placed in `evidence`, and the text of `observation` is cleared.
+    """
     quotes = dict.fromkeys(map(_truncated, event.evidence or (event.observation,)))
     return replace(
         event, observation=replace(event.observation, text=""), evidence=tuple(quotes), is_pushed=not event.is_derived

@@ -37,15 +37,16 @@ COLUMNS: Final = 600
 MAX_LANES: Final = 20
 GRAPH_WIDTH: Final = 1_000
 GRAPH_HEIGHT: Final = 100
-"""Size of the SVG path coordinate system, which is stretched to fill the graph."""
+"""Width and height of the SVG path coordinate system, which is stretched to fill the graph."""
 MAX_CURVES: Final = 60
 _MAX_GAP_S: Final = 9 * STATUS_PERIOD_S
 """Maximum time between two samples that are joined by a line. A longer interval is drawn as a gap."""
 _NAME_GAP: Final = 16
 _MAX_SENDERS: Final = 100
-"""Maximum number of times that a line changes colour to show which node measured it.
+"""Maximum number of colour changes along a line.
 
-With more changes, the colours would be indistinguishable, so a single colour is used.
+The colour shows which node took the measurements. Above this limit, the segments would be indistinguishable, so a
+single colour is used.
 """
 _MAX_LINES: Final = 9
 _BOUND_COLOUR: Final = MemberColour(dark="#838a93", light="#838a93", stroke="solid")
@@ -53,7 +54,10 @@ _MAX_TICKS: Final = 8
 _MIN_WIDTH: Final = 0.15
 """Minimum bar width, in percent."""
 _LETTER_WIDTH: Final = 0.9
-"""Approximate character width in bar labels, in percent. On narrower pages, the style sheet hides the overflow."""
+"""Approximate width of one character in a bar label, as a percentage of the chart's width.
+
+If a label does not fit because the page is narrow, the style sheet hides the overflow.
+"""
 
 
 def percent(at_ns: EpochNs, span: RangeNs) -> float:
@@ -141,10 +145,12 @@ def _place(since_ns: int, until_ns: int, span: RangeNs) -> tuple[float, float]:
 
 
 class Curve:
-    """A series downsampled to a minimum and maximum per column, which preserves peaks.
+    """A downsampled series that preserves peaks.
+
+    The time range is divided into `COLUMNS` equal slices, called columns. Each column keeps its minimum and maximum.
 
     Args:
-        span: Start and end of the time range. It is divided into `COLUMNS` columns.
+        span: Start and end of the time range.
 
     Attributes:
         samples: Number of samples added within the range.
@@ -206,9 +212,10 @@ class Curve:
         np.maximum.at(self._high, columns, values)
 
     def hold(self, state: SeriesLike, until_s: float) -> None:
-        """Forward-fill each column before `until_s` with the value that the series `state` had at that time.
+        """Forward-fill the columns before `until_s` from the series `state`.
 
-        This is for gauges and totals, whose values remain valid between samples. Later calls may overwrite the columns.
+        Each column gets the value in effect at the column's start. Use this for gauges and totals, whose values remain
+        valid between samples. A later call can overwrite the filled values.
         """
         starts_s = np.linspace(self._span[0] / NS, self._span[1] / NS, COLUMNS, endpoint=False)
         is_covered = (starts_s >= state.times_s[0]) & (starts_s < until_s)
@@ -290,7 +297,7 @@ class Curves:
 
         Args:
             store: The samples of the block.
-            until_ns: End of the block's recording session. Gauges and totals keep their last value until then at most.
+            until_ns: End of the block's recording session. Gauges and totals are not forward-filled past this time.
             is_new_run: Whether the monitor restarted before this block, which breaks all lines.
         """
         if is_new_run:
@@ -343,7 +350,7 @@ class DrawnLine:
         name: The label, or "" if an earlier line has the same name.
         path: The SVG path.
         y: The position of the label, from 0 at the top to `GRAPH_HEIGHT`.
-        colour: The member's colour, or grey for a minimum or maximum; None for other lines.
+        colour: The member's colour, or grey for a minimum or maximum. None for all other lines.
     """
 
     name: str
@@ -397,7 +404,7 @@ def graph(
         during: Time range of an incident. The worst value in this range is shown beside the graph. If None, the peak of
             the whole graph is shown.
         affected: Members affected by the incident. The worst value is taken from their lines if possible.
-        unusual: Periods to exclude from the baseline.
+        unusual: Periods to exclude when calculating the typical value.
         senders: (start time, node) pairs that identify which node measured the latency (see `senders_of`).
     """
     names = list(dict.fromkeys(line.name for line, _ in lines))[:_MAX_LINES]  # a member can have several series
@@ -435,7 +442,10 @@ def graph(
 def _graph_row(
     definition: GraphDefinition, lines: Lines, span: RangeNs, during: RangeNs | None, affected: tuple[str, ...]
 ) -> GraphRow:
-    """Load the curves' extremes into a `GraphRow`, to reuse the GUI's axis and headline value calculations."""
+    """Load the curves' extremes into a `GraphRow`.
+
+    This lets the report reuse the GUI's code for choosing the axis range and the value shown beside the graph.
+    """
     focus_s = None
     if during is not None:
         half_column_s = (span[1] - span[0]) / NS / COLUMNS / 2  # the extremes are in the middle of their columns
@@ -484,8 +494,9 @@ def spread(positions: Sequence[float], gap: float) -> list[float]:
     """Spread label positions apart so that they do not overlap, preserving their order.
 
     Args:
-        positions: The preferred positions in ascending order, in percent. No result exceeds 100.
-        gap: The minimum distance between adjacent labels, in percent.
+        positions: The preferred positions in ascending order, as percentages of the graph's height. No label is placed
+            beyond 100.
+        gap: The minimum distance between adjacent labels, in the same unit.
     """
     moved = list(accumulate(positions, lambda before, position: max(position, before + gap)))
     return [round(min(position, 100 - gap * (len(moved) - 1 - number)), 2) for number, position in enumerate(moved)]

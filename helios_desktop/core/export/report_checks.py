@@ -1,6 +1,6 @@
 """Report section that lists what was and was not checked, as evidence for a "no incidents" result.
 
-The checks are derived from the rule definitions: their graphs, graph thresholds and `Rule.can_see`.
+The list is derived from each rule's graphs, thresholds and data requirement (`Rule.can_see`).
 """
 
 import math
@@ -33,10 +33,10 @@ _DESCRIBED: Final = ("term", "commit_rate")
 The report describes these metrics in prose instead, under "Leader" and "Writes".
 """
 _MAX_WAIT_NS: Final = 7 * NS
-"""Maximum grace period at the start of a session, during which a lack of data is not reported as a gap.
+"""Upper limit on the grace period at the start of a session.
 
-The grace period normally equals the time until a server's status becomes stale (`valid_ns`). It is capped because that
-time is very long for log sources.
+A lack of data during the grace period is not reported as a gap. The period normally equals a report's validity period
+(`valid_ns`). It is capped because `valid_ns` is very long for log sources.
 """
 _UNMEASURED: Final = "Disks, database and load were not measured."
 _CLIENTS: Final = "The clients, and the network between them and the cluster, were not observed."
@@ -181,10 +181,10 @@ def _observed_ns(summary: RangeSummary) -> int:
 
 
 def _unknown_ns(summary: RangeSummary, known_ns: int) -> int:
-    """Return the monitored time without data, given the time with data (`known_ns`).
+    """Return how much of the monitored time had no data. `known_ns` is the time that had data.
 
-    Every session starts with a short wait for the first messages, so a difference within that grace period is returned
-    as 0. The grace period does not apply if there was no data at all.
+    Each session has a short grace period for its first messages. The result is 0 if these periods account for all the
+    missing time. They do not apply if no data was ever received.
     """
     valid_ns = max((observer.valid_ns for observer in summary.end.observers.values()), default=0)
     wait_ns = min(_MAX_WAIT_NS, valid_ns) * len(summary.sessions)

@@ -1,7 +1,7 @@
 """Load a recording's time range for a report.
 
-Incidents and events come from the recording's index, and graphs from its checkpoints. Observations are only replayed
-from the last checkpoint before each time of interest.
+Incidents and events come from the recording's index, and graphs from its checkpoints. The cluster state at a given time
+is rebuilt by replaying only the observations since the preceding checkpoint.
 """
 
 import dataclasses
@@ -113,7 +113,7 @@ def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | No
 
 
 def _read_session(reader: JournalReader, part: TimeSlice, span: RangeNs, *, is_last: bool, job: Job) -> RecordedPart:
-    """Load the start and end states, incident events and roles for one contiguous slice."""
+    """Load one session's start and end states, incident events and roles."""
     begin = slice_start(reader, part, job.step)
     after = slice_start(reader, dataclasses.replace(part, first_seq=part.last_seq + 1), job.step)
     # If the run continues after the range, its last state is valid until the end of the range.

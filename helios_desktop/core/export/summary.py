@@ -104,7 +104,10 @@ def importance(incident: Incident) -> tuple[int, tuple[bool, int], Severity, boo
 
 
 def times_without_data(periods: Sequence[Row], states: Sequence[ClusterState], span: RangeNs) -> list[RangeNs]:
-    """Return the possibly overlapping periods within `span` in which nothing was recorded or no server reported."""
+    """Return the periods within `span` that have no data.
+
+    In each period, either nothing was recorded or no server reported. The periods can overlap.
+    """
     gaps = [(row.at_ns, row.until_ns) for row in periods if row.type in NO_DATA_TYPES]
     for state in states:
         silences = ((no_data.since_ns, no_data.until_ns or state.now_ns) for no_data in state.blind_spans)

@@ -116,7 +116,8 @@ def axis_title(scale: TimeScale, style: TimeStyle, present_ns: EpochNs) -> str:
     Args:
         scale: The visible range.
         style: The app's time display style.
-        present_ns: The current time. The title names the day if the range is within one day that is not today.
+        present_ns: The current time. The title includes the date if the whole range falls on a single day other than
+            today.
     """
     zone = zone_label(style, scale.until_ns)
     if zone != zone_label(style, scale.since_ns):
@@ -144,8 +145,8 @@ class AxisRange(NamedTuple):
         """Return the y coordinates at which to plot values. For heights from 0 to 1, use `shares`.
 
         A log scale returns `log10(value)`, after clamping the value to at least `low`. A linear scale returns
-        `value / (top - low)`. Without this normalization, large values would need a tiny scale factor, at which Qt
-        draws nothing.
+        `value / (top - low)`. This normalization is needed for large values, because Qt draws nothing when the scale
+        factor is tiny.
         """
         return np.log10(np.maximum(values, self.low)) if self.is_log else values / (self.top - self.low)
 
@@ -175,7 +176,7 @@ class AxisRange(NamedTuple):
         """Return the height (0 at the bottom, 1 at the top) and label of each grid line, from the top down.
 
         Args:
-            text: Formats a value. All labels use the same unit. On a linear scale, only the top label includes it.
+            text: Formats a value. All labels use the same unit. On a linear scale, only the top label shows the unit.
             max_ticks: Approximate number of ticks on a log scale. A linear scale always has three lines.
         """
         if self.is_log:
@@ -213,7 +214,7 @@ def axis_range(
         usual: The median value. A log scale is chosen if the peak exceeds 20 times the median. Pass 0 to disable this.
         is_whole: Whether the values are integers, so that the ticks should be too.
         is_level: Whether changes matter more than magnitude, as with a Raft term. If so, the axis defaults to linear,
-            and may start just below the lowest value instead of at zero.
+            and starts just below the lowest value when all values are far from zero.
         is_log: Force a log or linear scale, or None to choose automatically. Negative values force a linear scale.
     """
     lowest = float(values.min())

@@ -44,10 +44,12 @@ class Band(NamedTuple):
 
 
 def bands(periods: Sequence[GraphPeriod], since_ns: EpochNs, until_ns: EpochNs) -> list[Band]:
-    """Return the bands that overlap a time range, unsorted and not clipped to the range.
+    """Return the bands that overlap a time range, in no particular order.
+
+    A band can extend beyond the range, but not beyond the period that it comes from.
 
     Args:
-        periods: The data, oldest first. Bands are clipped to their period, and gaps between periods also become bands.
+        periods: The monitored periods, oldest first. Each gap between two periods also becomes a band.
         since_ns: The start of the range.
         until_ns: The exclusive end of the range.
     """

@@ -51,9 +51,9 @@ COMMIT_RATE: Final = "commit_rate"
 LAG: Final = "lag"
 ROUND_TRIP: Final = "round_trip"
 WAL_FSYNC: Final = "wal_fsync"
-"""Key of the WAL fsync graph, which a health rule defines.
+"""Key of the WAL fsync graph, which is defined by a health rule.
 
-It replaces the latency graph for sources that measure disk latency instead of RPC latency.
+Sources that measure disk latency rather than RPC latency show this graph in place of the latency graph.
 """
 _APPEND_ENTRIES: Final = "append_entries"
 _P50_AND_P99: Final = "p50 and p99"
@@ -145,7 +145,10 @@ _BY_SUFFIX: Final = {
     **dict.fromkeys(("milliseconds", "ms"), LATENCIES),
     "bytes": _BY_UNIT["B"],
 }
-"""Quantities by metric name suffix, which is the only way for a custom metric to declare its unit."""
+"""Quantity for each metric name suffix, such as `bytes`.
+
+The suffix is the only way for a custom metric to declare its unit.
+"""
 
 
 @dataclass(frozen=True)
@@ -161,7 +164,8 @@ class GraphDefinition:
         caption: Text shown above the graph.
         highest: Label for the highest of several lines, such as "slowest follower", or "" to use the line's name.
         topic: Subscription topic that the graph requires, if any.
-        note: Returns an annotation for a line's value, or "", given its samples and a time in epoch seconds.
+        note: Takes a line's samples and a time in epoch seconds. Returns an annotation for the value at that time, or
+            "" for none.
         placeholder: Returns the message shown if the graph is empty while the cluster is connected.
         is_stepped: Whether each value stays valid until the next sample.
         threshold: Warning threshold, or infinity for none.
@@ -451,20 +455,20 @@ def _catch_up_text(lag: SeriesLike, at_s: float) -> str:
 
 
 def source_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
-    """Return all of a source's graphs except custom metrics. Several may share the key `LATENCY`.
+    """Return all of a source's graphs except those for custom metrics.
 
-    The order is `range_graphs` (average, minimum and maximum latency), `standard_graphs` (including p99
-    latency), then the rule-defined `measured_graphs`.
+    The result is `range_graphs`, then `standard_graphs`, then `measured_graphs`. The first two both produce latency
+    graphs, so the key `LATENCY` can occur more than once.
 
     Args:
-        keys: The keys of all known series. The standard graphs are always returned, the others only if they have a
-            series.
+        keys: The keys of all known series. The standard graphs are always returned. Other graphs are returned only if
+            they have a series.
     """
     return [*range_graphs(keys), *standard_graphs(), *measured_graphs(keys)]
 
 
 def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
-    """Return the rule-defined graphs that have a measured series in `keys`."""
+    """Return the graphs defined by health rules, omitting any that have no series in `keys`."""
     measured_names = {key.name for key in keys if key.kind == "measured"}
     return [
         GraphDefinition(

@@ -66,8 +66,8 @@ class VisibleData(NamedTuple):
         affected: Members affected by a report's incident. Their lines take precedence for the extreme value.
         placeholder: Returns the message for an empty graph, given the graph, `state` and `now_ns`.
         unusual: Faults and latency spikes to exclude from baselines (see `baseline_value`).
-        card_state: Cluster state shown on the GUI's node cards, or None if it is not loaded or is from a time outside
-            the visible range.
+        card_state: Cluster state shown on the GUI's node cards. None if that state is not loaded or falls outside the
+            visible range.
     """
 
     periods: Sequence[GraphPeriod]
@@ -120,7 +120,8 @@ class Trace(NamedTuple):
     Attributes:
         line: The name and the series.
         samples: All samples.
-        visible: The samples in the time range. For a gauge or total, includes the sample in effect at its start.
+        visible: The samples in the time range. For a gauge or total, this includes the sample in effect at the start of
+            the range.
         points: The downsampled points to draw.
         last: Time (seconds since the epoch) and value of the last sample up to the end of the range.
         has_ended: Whether `last` is no longer a current value.
@@ -247,13 +248,12 @@ class GraphRow:
         return any(gap.since_ns / NS <= self.data.end_s <= (gap.until_ns or math.inf) / NS for gap in self.off)
 
     def gaps(self, bands: Sequence[RangeS]) -> Iterator[RangeS]:
-        """Yield (start, end) of each unexplained gap in the visible data, in seconds since the epoch.
+        """Yield (start, end) of each gap in the visible data, in seconds since the epoch.
 
-        Gaps during which the graph's subscription was turned off are skipped.
+        A gap is skipped if its cause is already shown: either a band covers it, or the graph's topic was unsubscribed.
 
         Args:
-            bands: (start, end) of the periods that already have a `Band`, in the same unit. Gaps within
-                these periods are skipped too.
+            bands: (start, end) of each shaded `Band`, in seconds since the epoch.
         """
         scale = self.data.scale
         end_s = self.data.end_s
@@ -276,7 +276,8 @@ class GraphRow:
         """Update only each line's latest value, which is much cheaper than `update` for a long time range.
 
         Returns:
-            False if `update` is needed too, because a line has started or ended, or has a new minimum or maximum.
+            True on success, or False if the caller must run a full `update`. A full update is needed when a line
+            starts, ends or reaches a new extreme, and when the subscription changes.
         """
         # Samples may be timestamped slightly before they arrive, so overlap the ranges of successive calls.
         recent_s = (self.data.end_s - FRESH_S, math.inf)
@@ -549,7 +550,8 @@ class GraphRow:
     def sample_time(self, at_ns: EpochNs) -> EpochNs:
         """Snap a cursor time to the worst visible sample nearby.
 
-        The worst sample is the highest, or the lowest if the graph `is_low_bad`. Without a sample, return `at_ns`.
+        The worst sample is the highest, or the lowest if the graph sets `is_low_bad`. If no sample is nearby, `at_ns`
+        is returned unchanged.
         """
         scale = self.data.scale
         at_s = at_ns / NS
@@ -574,7 +576,7 @@ class GraphRow:
         """Return the legend: one row per line, sorted by name if the lines belong to members.
 
         Args:
-            leader: The leader's node name, or None. A graph about followers gets a row without a value for that node.
+            leader: The leader's node name, or None. A followers-only graph still lists the leader, but without a value.
         """
         if self._summaries is None:
             self._summaries = list(map(self._summary, self.all_lines))
@@ -647,8 +649,8 @@ def top_nodes_text(name: str, values: Sequence[float], graph: GraphDefinition, s
 def visible_off_spans(periods: Sequence[GraphPeriod], topic: Topic, scale: TimeScale) -> list[Gap]:
     """Return the visible intervals in which the monitor was not subscribed to `topic`.
 
-    An interval that is still open in the last period has `until_ns=None`. In an earlier period, an open interval
-    ends with that period.
+    Only an interval in the last of `periods` can be ongoing (`until_ns=None`). An interval left open in an earlier
+    period is closed at that period's end.
 
     Args:
         periods: The graph's data, oldest first.
@@ -684,10 +686,13 @@ def rates_of(periods: Sequence[GraphPeriod], key: SeriesKey, counter: SeriesLike
 
 
 def is_outdated(graph: GraphDefinition, line: GraphLine, data: VisibleData) -> bool:
-    """Return whether a line has no current value at the end of the visible range, even if its last sample is recent.
+    """Return whether a line has no current value at the end of the visible range.
 
-    This applies to event-driven series, to status graphs while no server is reporting, and to a follower's line once
-    that follower has become the leader.
+    This is true in the following cases, however recent the last sample is:
+
+    - The series is event-driven.
+    - The graph depends on status messages, and no server is reporting.
+    - The range reaches the present, the graph shows only followers, and the line's member is now the leader.
     """
     if math.isinf(graph.valid_s):
         return True  # event-driven series have no current value

@@ -43,10 +43,11 @@ class GraphOverview(NamedTuple):
     """Summary of a graph for display in a list row.
 
     Attributes:
-        value: The formatted latest value, or "" if the visible range has none, or the topic is off.
+        value: The formatted latest value. It is "" if the visible range has no samples or the topic is off.
         note: Secondary text for the value, such as `on node2`, `unchanged 40 s` or a counter's rate. For a stale value,
             it gives the age.
-        sparkline: The highest value in each of `COLUMNS` buckets across the visible range, or NaN if empty.
+        sparkline: The highest value in each of `COLUMNS` buckets across the visible range. A bucket without a value is
+            NaN.
         is_off: Whether the graph's topic is turned off.
         is_old: Whether the value is no longer current.
     """
@@ -59,7 +60,10 @@ class GraphOverview(NamedTuple):
 
 
 class _LineValue(NamedTuple):
-    """One line's current value. Tuples compare in field order, so growing counters rank highest."""
+    """One line's current value.
+
+    Field order matters: instances compare by rate before value, so the fastest-growing counter ranks highest.
+    """
 
     has_rate: bool
     rate: float
@@ -133,7 +137,7 @@ def graph_overview(
 def _lag_on_card(name: str, state: ClusterState) -> Point | None:
     """Return the (time, lag) that a node's card shows, or None if the lag is unknown.
 
-    The card updates immediately, but the lag series only updates on the next tick, so the two could otherwise disagree.
+    Using this value keeps the overview consistent with the card. The lag series is not updated until the next tick.
     """
     node = state.nodes.get(name)
     if node is None or node.lag is None or node.lag_ns is None:

@@ -12,7 +12,7 @@ from helios_protocol.timestamps import EpochNs
 
 
 class SeriesSource(Protocol):
-    """Read-only access to time series by key, implemented by `SeriesStore` and by copies of its samples."""
+    """Read-only mapping of keys to time series, such as a `SeriesStore` or `RecordedSeries`."""
 
     def keys(self) -> Collection[SeriesKey]:
         """Return the keys of all series."""

@@ -73,7 +73,10 @@ def period_in_memory(source: ClusterSource, since_ns: EpochNs, now_ns: EpochNs) 
 
 
 def combine_periods(recorded: Sequence[GraphPeriod], memory: GraphPeriod) -> list[GraphPeriod]:
-    """Append the in-memory period to the recorded periods (oldest first), trimming them to avoid overlap."""
+    """Return the recorded periods followed by the in-memory period.
+
+    `recorded` must be ordered oldest first. Where two periods overlap, the earlier one is trimmed.
+    """
     periods = [memory]
     for period in reversed(recorded):
         until_ns = min(period.until_ns, periods[0].since_ns)
@@ -105,7 +108,7 @@ def recorded_runs(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -
     """Yield the runs that overlap a time range, clipped to it, oldest first. Propagates `JournalReader` errors.
 
     Args:
-        reader: The journal or recording. Keep it open until the `blocks` of the results have been called.
+        reader: The journal or recording. It must stay open while samples are loaded through `RecordedRun.blocks`.
         since_ns: The start of the range.
         until_ns: The exclusive end of the range.
     """
@@ -132,7 +135,8 @@ def recorded_runs(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -
 def _unstored(position: ReplayPosition) -> Sequence[SampleRow]:
     """Return the samples that replay has produced since the last checkpoint.
 
-    A series that is missing from the recent checkpoints gets a leading gap, so that it is not joined to older samples.
+    If a series is missing from the recent checkpoints, a gap is inserted before its new samples. This stops the graph
+    from connecting them to older samples.
     """
     samples = new_samples(position.projection.series, position.stored)
     return (SampleRow(with_leading_gap(samples, continued=position.stored), is_after_hole=False),)
@@ -141,7 +145,7 @@ def _unstored(position: ReplayPosition) -> Sequence[SampleRow]:
 def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -> list[GraphPeriod]:
     """Read one period per run in a time range, oldest first. Propagates `JournalReader` errors.
 
-    Beyond `MAX_BYTES`, only the extremes of the older samples are kept.
+    The newest `MAX_BYTES` of samples are loaded at full resolution. Older samples are reduced to their extremes.
 
     Args:
         reader: The journal or recording.

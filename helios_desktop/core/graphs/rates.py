@@ -12,9 +12,10 @@ from helios_desktop.core.graphs.samples import SAME_TIME_S, Array, Samples, foll
 
 _WINDOW_S: Final = 5.0
 _MIN_WINDOW_S: Final = 4.5
-"""Shortest window over which a rate is computed, because shorter windows amplify timestamp errors.
+"""Shortest window over which a rate is computed.
 
-It is slightly below 5 s, so that two messages sent about 5 s apart are enough.
+Shorter windows amplify timestamp errors. The value is slightly below 5 s, so that two messages sent about 5 s apart are
+enough for a rate.
 """
 
 
@@ -26,8 +27,8 @@ class Rates(NamedTuple):
     Attributes:
         sent: One rate per message. Each rate applies from the message's arrival until the next message arrives or
             becomes overdue.
-        shown: The series to draw. Like `sent`, but the wait for an overdue message is filled with that message's rate,
-            or with 0 if it has not arrived.
+        shown: The series to draw. It extends `sent` to the time during which a message is overdue. That time shows 0 at
+            first, and is backfilled with the late message's rate once the message arrives.
         covered: The series for computing the baseline. Each rate applies to the interval leading up to its message.
             After the last message, the rate is 0 if another message is overdue.
     """

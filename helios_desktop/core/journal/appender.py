@@ -1,7 +1,9 @@
-"""Append a monitor's observations to a journal, and edit notes in files that this process is not recording to.
+"""Append a monitor's observations to a journal.
 
 `JournalAppender` runs on the event loop and never blocks on disk I/O. A background thread performs the writes (see
 `writer_thread.py`).
+
+The blocking functions `add_note` and `remove_note` edit notes in files that this process is not recording to.
 """
 
 import asyncio
@@ -126,7 +128,7 @@ class JournalAppender:
 
         Args:
             *recorded: The observations.
-            replay_cost: Amount that each observation counts towards `CHECKPOINT_EVERY`. Use a higher value for
+            replay_cost: Weight of each observation when counting towards `CHECKPOINT_EVERY`. Use a higher value for
                 observations that are slow to replay, to make checkpoints more frequent.
         """
         lost = self._queue.lost
@@ -140,7 +142,10 @@ class JournalAppender:
             self._writer_thread.needs_checkpoint = True
 
     def put_checkpoint(self, checkpoint: Checkpoint) -> None:
-        """Queue a checkpoint covering everything recorded so far, unless observations are being dropped."""
+        """Queue a checkpoint that covers everything recorded so far.
+
+        Does nothing while the queue is dropping observations.
+        """
         if self._queue.is_dropping:
             return
         self._since_checkpoint = 0
@@ -149,7 +154,7 @@ class JournalAppender:
         self._queue.put_checkpoint(checkpoint)
 
     def begin_run(self, run: NewRun, checkpoint: Checkpoint) -> None:
-        """Queue the end of the current run and the start of a new run with `checkpoint` as its initial state.
+        """Queue a switch to a new run, with `checkpoint` as its initial state.
 
         Call this after the system clock changes, because timestamps must never decrease within a run. Also call it
         after replacing the cluster state.
@@ -188,7 +193,11 @@ class JournalAppender:
             await asyncio.sleep(BATCH_INTERVAL_S)
 
     async def close(self) -> int:
-        """Flush pending writes, waiting at most `CLOSE_TIMEOUT_S`, and return the total number of lost observations."""
+        """Flush pending writes and stop the writer thread, waiting at most `CLOSE_TIMEOUT_S`.
+
+        Returns:
+            The total number of lost observations, including any that are still unwritten.
+        """
         self._queue.close_gap()
         if self._thread is not None:
             self._writer_thread.stop()

@@ -30,16 +30,18 @@ MIN_LINE_BYTES: Final = 16
 This prevents a small malicious file from expanding into millions of observations to replay.
 """
 _MAX_BYTES_BEFORE_LAST_LINE: Final = 8 * MAX_CHARACTERS
-"""Size limit for a decompressed chunk, excluding its last line, which is the only one that may be long.
+"""Size limit for a decompressed chunk, excluding its last line.
 
-Allows for JSON escaping, which can expand a character to six bytes.
+Only the last line can take a chunk past `MAX_CHARACTERS`. The multiplier allows for JSON escaping, which can expand a
+character to six bytes.
 """
 _MAX_TEXT: Final = 17 * 1024 * 1024
 """Maximum length of an observation's text. No source accepts messages larger than 16 MiB."""
 _MAX_LINE_BYTES: Final = 3 * _MAX_TEXT
 """Maximum size of a line, counting each escaped control character as one byte.
 
-The factor allows for invalid bytes in the original message, which become three-byte replacement characters.
+The limit is three times `_MAX_TEXT`, because each invalid byte in the original message becomes a three-byte replacement
+character.
 """
 _FOUR_BYTES: Final = re.compile("[\U00010000-\U0010ffff]")
 
@@ -230,7 +232,11 @@ def _decode_line(line: bytes) -> ChunkLine:
 
 
 def decode_lines(packed: object, header: ChunkHeader) -> list[ChunkLine]:
-    """Decode a chunk's compressed `observations` column, and check it against `header`. Raises `DamagedError`."""
+    """Decode a chunk's compressed `observations` column.
+
+    Raises:
+        DamagedError: The data is invalid or does not match `header`.
+    """
     data = inflate(packed)
     count = header.last_seq - header.first_seq + 1
     if data.rfind(b"\n", 0, -1) > _MAX_BYTES_BEFORE_LAST_LINE:
@@ -250,7 +256,11 @@ def decode_lines(packed: object, header: ChunkHeader) -> list[ChunkLine]:
 
 
 def decode_counts(text: str) -> PeriodicCounts:
-    """Decode a chunk's JSON column `periodic` into message counts by gateway, then by type. Raises `DamagedError`."""
+    """Decode a chunk's `periodic` column into message counts, keyed by gateway and then by type.
+
+    Raises:
+        DamagedError: `text` is not JSON of that shape.
+    """
     try:
         return _counts.decode(text)
     except (msgspec.MsgspecError, UnicodeError, TypeError) as error:

@@ -215,9 +215,9 @@ def insert_part(
         connection: The journal with the gap.
         part: The part to insert. Its renumbering offsets are computed here.
         gap_since_ns: The `RecordingGap.since_ns` that identifies the gap.
-        join: Callback for merging the part into the run after the gap, or None to create a separate run. It receives
-            the encoded graph samples from that run's first checkpoint, and moves some of them into initial checkpoints
-            for the part. It returns those checkpoints and the remaining samples.
+        join: Callback for merging the part into the run after the gap, or None to create a separate run. The callback
+            receives the encoded graph samples from the existing run's first checkpoint. It splits them and returns
+            (initial checkpoints for the part, remaining samples).
 
     Returns:
         Whether the part was inserted. The journal is left unchanged if retention has deleted the gap, or if the gap has

@@ -30,8 +30,8 @@ _WAL_BYTES: Final = 16 * 1024 * 1024
 _WAL_PAGES: Final = _WAL_BYTES // 4096
 """WAL auto-checkpoint threshold, in 4 KiB pages.
 
-The threshold is high so that a page that is rewritten several times within a second is copied to the main file only
-once.
+Some pages are rewritten several times per second. A high threshold merges those rewrites into one write to the main
+file.
 """
 _WRITER_CACHE_KIB: Final = 128
 """Page cache size for the writer.
@@ -42,7 +42,10 @@ MAX_VALUE_BYTES: Final = 256 * 1024 * 1024
 """Maximum size of a value read from a file. The largest legitimate values are JSON-escaped frames."""
 _MAX_SQL_BYTES: Final = 1_000_000
 _CHECK_STEPS: Final = 1_000_000
-"""Number of SQLite VM steps between progress handler calls (about 20 ms). Each call has to acquire the GIL."""
+"""Number of SQLite VM steps between progress handler calls (about 20 ms).
+
+Calls are infrequent because each one has to acquire the GIL.
+"""
 _BASE_STEPS: Final = 2_000_000
 _STEPS_PER_BYTE: Final = 10
 """SQLite VM step budget per byte of file size. A full scan takes less than one step per byte."""
@@ -321,10 +324,13 @@ def check_types(kind: type[T], row: object) -> T:
 
 
 def _check_readable_without_wal(path: Path, error: sqlite3.OperationalError) -> None:
-    """Check whether a file that SQLite failed to open can be read without its write-ahead log.
+    """Verify that a file that SQLite failed to open can be read without its write-ahead log.
 
-    This is the case if the folder is read-only and the log is empty. Raises `SeparateWalError` if the log is not empty,
-    and re-raises `error` if it has any other cause.
+    Returns normally if `error` was caused by a read-only folder and the log is empty or missing.
+
+    Raises:
+        SeparateWalError: The log is not empty.
+        sqlite3.OperationalError: `error` has a different cause, and is re-raised.
     """
     if getattr(error, "sqlite_errorcode", 0) & PRIMARY_CODE not in _FOLDER_IS_READ_ONLY:
         raise error
@@ -364,9 +370,14 @@ def _connect_guarded(uri: str) -> GuardedConnection:
 
 
 def _is_blank(path: Path) -> bool:
-    """Return whether the file has no tables yet. Opens it read-only to avoid modifying other programs' files.
+    """Return whether the file has no tables yet.
 
-    Raises `SchemaError`, `DamagedError` and `sqlite3.OperationalError`.
+    The file is opened read-only, in case it belongs to another program.
+
+    Raises:
+        SchemaError: The file belongs to another program or version.
+        DamagedError: The file is damaged.
+        sqlite3.OperationalError: The file cannot be read.
     """
     if not path.exists() or path.stat().st_size == 0:
         return True

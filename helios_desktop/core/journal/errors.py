@@ -144,7 +144,10 @@ def _code(error: Failure) -> int | None:
 
 
 def _is_broken_text(error: Failure) -> bool:
-    """Return whether the error was caused by invalid UTF-8. Python raises it, so it has no SQLite result code."""
+    """Return whether the error was caused by invalid UTF-8.
+
+    Such errors come from Python rather than SQLite, so they are recognized by their lack of a result code.
+    """
     return isinstance(error, sqlite3.OperationalError) and _code(error) is None
 
 

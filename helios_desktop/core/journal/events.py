@@ -108,7 +108,10 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
         )
 
     def with_summary(self) -> Self:
-        """Return the event with `summary` filled in. For a periodic message, this requires decoding it."""
+        """Return the event with `summary` filled in.
+
+        Periodic messages have no stored summary, so they are decoded to generate one.
+        """
         event = self.event() if isinstance(self.details, ChunkLine) else None
         return self if event is None else replace(self, summary=summary(event))
 

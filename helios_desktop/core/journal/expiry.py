@@ -1,8 +1,8 @@
 """Find expired journal data, allowing for a system clock that is wrong now or was wrong in the past.
 
-A clock that jumps ahead must not cause recent data to be deleted. The new date is therefore only trusted after an hour
-of data has been recorded with it. That hour may consist of many short runs, but excludes system sleep. Durations come
-from a monotonic clock, so they are accurate even if the timestamps are not.
+A clock that jumps ahead must not cause recent data to be deleted. After a jump, the clock is therefore not trusted
+until another hour of data has been recorded. That hour can be spread over many short runs, and system sleep does not
+count towards it. Durations come from a monotonic clock, so they are accurate even if the timestamps are not.
 """
 
 from bisect import bisect_right
@@ -50,7 +50,7 @@ def without_sleep(spans: Sequence[RunPart], wake_times_ns: Sequence[EpochNs]) ->
 def estimate_now(spans: Sequence[RunPart], now_ns: EpochNs) -> list[EpochNs]:
     """Return estimates of the current time.
 
-    Measure the age of recorded data from the lowest estimate, so that a clock that jumps ahead does not expire it.
+    Use the earliest estimate to compute the age of recorded data. A forward clock jump then cannot expire recent data.
 
     Args:
         spans: The recorded periods, in the order in which they were recorded.

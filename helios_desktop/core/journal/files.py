@@ -1,7 +1,7 @@
 """Open and create recording files, translating failures into user-facing errors.
 
 A recording is a finished, self-contained SQLite file with a manifest. New recordings are written under a temporary
-name. Selecting the data to save may require replaying observations, so that logic is in `core/recordings/saving.py`.
+name. The data to save is selected in `core/recordings/saving.py`, because that step can require replaying observations.
 """
 
 import os

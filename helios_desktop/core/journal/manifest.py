@@ -81,9 +81,13 @@ class Manifest(Struct, frozen=True):
 
 
 def read_manifest(reader: JournalReader) -> Manifest:
-    """Return a recording's stored manifest with an up-to-date note count, or compute the manifest for a journal.
+    """Return the manifest of a recording or journal.
 
-    Raises `sqlite3.Error`.
+    A recording's stored manifest is returned with an up-to-date note count. A journal stores no manifest, so one is
+    computed.
+
+    Raises:
+        sqlite3.Error: The file cannot be read.
     """
     try:
         stored = msgspec.json.decode(reader.meta().get(MANIFEST, ""), type=Manifest)
@@ -121,8 +125,8 @@ def cluster_meta(meta: Mapping[str, str]) -> dict[str, str]:
         meta: The result of `JournalReader.meta`.
 
     Returns:
-        All entries, such as "cluster", "environment" and "sources", except `MANIFEST`, `OWNER`, `PLACES` and
-        `CLOCK_DIFFERS`.
+        Entries such as "cluster", "environment" and "sources". Only the file-specific entries are omitted: `MANIFEST`,
+        `OWNER`, `PLACES` and `CLOCK_DIFFERS`.
     """
     return {key: value for key, value in meta.items() if key not in {MANIFEST, OWNER, PLACES, CLOCK_DIFFERS}}
 

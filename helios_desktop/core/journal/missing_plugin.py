@@ -1,4 +1,4 @@
-"""Detect recordings that require a source plugin that is not installed."""
+"""Detect recordings whose source plugin is not installed."""
 
 import zlib
 from contextlib import suppress
@@ -33,7 +33,7 @@ class _State(msgspec.Struct):
 
 
 def missing_source(reader: JournalReader) -> str | None:
-    """Return the name of a source, such as "etcd", that the recording uses but this installation cannot read.
+    """Return the name of a missing source plugin that the recording needs, such as "etcd".
 
     Returns None if no source is missing. The first observations are checked as well as the last checkpoint, because a
     short recording names its source only in those observations.

@@ -63,7 +63,10 @@ def new_note(
 
 
 def sanitize_text(text: str) -> str:
-    """Truncate note text to `MAX_CHARACTERS` and replace control characters, except tab and newline, with spaces."""
+    """Clean up a note's text and truncate it to `MAX_CHARACTERS`.
+
+    Line endings are normalized. Control characters other than tab and newline are replaced with spaces.
+    """
     plain = _UNSAFE_CHARACTERS.sub(" ", text.replace("\r\n", "\n").replace("\r", "\n")).strip()
     return plain if len(plain) <= MAX_CHARACTERS else plain[: MAX_CHARACTERS - 1] + "…"
 

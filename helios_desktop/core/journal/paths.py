@@ -20,7 +20,7 @@ _MAX_NAME_LENGTH: Final = 60
 
 
 def journal_folder() -> Path:
-    """Return the folder for journals in the user's data folder. It may not exist yet."""
+    """Return the per-user journal folder, without creating it."""
     return Path(platformdirs.user_data_dir(_APPLICATION, appauthor=False)) / "journals"
 
 
@@ -28,8 +28,8 @@ def journal_path(cluster: str, folder: Path | None = None) -> Path:
     """Return the path of a cluster's journal, which may not exist yet.
 
     Args:
-        cluster: The ID of a saved cluster, `scheme-host-port` of an address, or a name that starts with `DEMO`. Each
-            value maps to a distinct file, even on a case-insensitive file system.
+        cluster: A saved cluster's ID, an address in the form `scheme-host-port`, or a demo name starting with `DEMO`.
+            Each value maps to a distinct file, even on a case-insensitive file system.
         folder: The journal folder. Defaults to `journal_folder()`.
     """
     plain = unicodedata.normalize("NFKD", cluster).lower()
@@ -48,7 +48,7 @@ def set_aside(path: Path, label: str) -> Path:
     """Rename a journal and its write-ahead log to `<stem>-<label>-<time>`, and return the journal's new path.
 
     Args:
-        path: The journal. No connection to it may be open.
+        path: The journal. All connections to it must be closed.
         label: The reason for retiring the journal, such as "damaged".
 
     Raises:

@@ -129,7 +129,7 @@ class Retention:
 
     Args:
         path: The journal.
-        limits: Returns the current limits. It is called in that thread for each check.
+        limits: Returns the current limits. Called on every check, from the connection's thread.
         free: Returns the free disk space of a folder, in bytes.
         now_ns: Returns the current time.
     """
@@ -178,7 +178,9 @@ class Retention:
             raise LowDiskSpaceError(f"less than {amount_text(self._limits().free_bytes / GIB, 'GB')} free")
 
     def step(self, connection: sqlite3.Connection) -> bool:
-        """Perform one incremental retention step: delete the oldest segments if necessary, or else shrink the file.
+        """Perform one incremental retention step.
+
+        If a limit is exceeded, the oldest segments are deleted. Otherwise, free pages are released to shrink the file.
 
         Returns:
             True if there may be more to do, in which case the caller should call again soon.
@@ -216,9 +218,10 @@ class Retention:
         return None
 
     def _must_free_space(self, connection: sqlite3.Connection, segments: Sequence[Segment]) -> bool:
-        """Return whether disk space is low and this journal should delete data to free some.
+        """Return whether this journal should delete data because disk space is low.
 
-        If all journals combined cannot free enough space, nothing is deleted.
+        Returns False if all journals combined could not free enough space, or if trimming larger journals is
+        sufficient. Also updates the disk space accounting shared between journals.
         """
         used_bytes = _used_bytes(connection)
         deletable = round(used_bytes * sum(segment.share for segment in segments if not segment.has_note))
@@ -233,9 +236,10 @@ class Retention:
 
 
 def delete_before(path: Path, limit_ns: float) -> None:
-    """Delete the data before `limit_ns` (epoch nanoseconds) from a journal, unless the journal is being recorded.
+    """Delete a journal's data from before `limit_ns` (epoch nanoseconds).
 
-    Data near notes is preserved. If no data would remain, the file is removed.
+    Does nothing if the journal is being recorded. Data near notes is preserved. If no data would remain, the file is
+    removed.
 
     Raises:
         Failure: The file cannot be read or written.
@@ -373,7 +377,10 @@ def read_wake_times(connection: sqlite3.Connection) -> list[EpochNs]:
 
 
 def _delete_segment(connection: sqlite3.Connection, segment: Segment) -> None:
-    """Delete a segment and its checkpoint, then clean up empty runs and gaps that predate all observations."""
+    """Delete a segment and its checkpoint.
+
+    Also deletes any runs that are left empty, and any gaps older than the first remaining observation.
+    """
     with connection:
         delete_chunks(connection, segment.after_seq + 1, segment.until_seq)
         if segment.has_checkpoint:

@@ -28,7 +28,10 @@ from helios_desktop.core.journal.errors import (
 )
 
 APPLICATION_ID: Final = 0x48_45_4C_49
-"""The SQLite `application_id` ("HELI" in ASCII), which identifies the format to `file` and to this application."""
+"""The SQLite `application_id`: "HELI" in ASCII.
+
+This application uses it to identify the format. The Unix `file` command also prints it.
+"""
 VERSION: Final = 4
 OWNER: Final = "owner"
 PLACES: Final = "places"
@@ -166,7 +169,7 @@ class _Entry(NamedTuple):
 def is_supported() -> bool:
     """Return whether the SQLite library has all required features.
 
-    Some builds older than 3.38 have them too, so the version alone is not decisive.
+    The features are tested directly, because some builds older than the nominal minimum version (3.38) also have them.
     """
     try:
         with closing(sqlite3.connect(":memory:")) as connection:

@@ -67,7 +67,9 @@ class RecordingGap:
 
 @dataclass(frozen=True)
 class NewRun:
-    """Write operation that ends the current run and starts a new run, whose initial checkpoint must be written next.
+    """Write operation that ends the current run and starts a new one.
+
+    The next item written must be the new run's initial checkpoint.
 
     Attributes:
         ended_ns: The end of the old run, according to the old clock if the clock was changed.
@@ -155,7 +157,8 @@ class Writer:
             last_seq: The sequence number of the last observation that the caller wrote.
 
         Returns:
-            False if the file has no run, has a later run, or ends with a different observation.
+            True if the run was resumed. False if the file has no run, has a later run, or ends with a different
+            observation.
         """
         row = self._connection.execute("SELECT id, started_ns FROM run ORDER BY first_seq DESC LIMIT 1").fetchone()
         if row is None or row[1] > started_ns or self.last_seq != last_seq:
@@ -270,7 +273,11 @@ class Writer:
             self._replace(number, later_seq, event)
 
     def _chunk_for(self, seq: int, first_event: int) -> ChunkBuilder:
-        """Return the chunk for the next observation, starting a new one if needed to keep its numbering contiguous."""
+        """Return the chunk to which the next observation should be added.
+
+        A new chunk is started if the current chunk is full. A jump in the sequence or event numbers also starts a new
+        chunk, because the numbers within a chunk must be contiguous.
+        """
         chunk = self._chunk
         if chunk is None or chunk.is_full or (chunk.next_seq, chunk.next_event) != (seq, first_event):
             chunk = ChunkBuilder(seq, first_event)

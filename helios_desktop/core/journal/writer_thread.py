@@ -48,10 +48,10 @@ RETRY_S: Final = 2.0
 IDLE_S: Final = 1.0
 RETENTION_INTERVAL_S: Final = 10.0
 _RETENTION_CPU_S: Final = 0.01
-"""CPU time that a retention check may use before checks are made less frequent.
+"""CPU time budget for one retention check.
 
-A check scans every checkpoint, so it is slow for a long journal. One scheduled check is skipped for each multiple of
-this budget used, but at least one in every `_MAX_INTERVALS` still runs.
+A check scans every checkpoint, so it is slow for a long journal. If a check uses N times the budget, the next N checks
+are skipped. At least one check in every `_MAX_INTERVALS` still runs.
 """
 _MAX_INTERVALS: Final = 6
 _MAX_ATTEMPTS: Final = 2
@@ -179,9 +179,10 @@ class WriteQueue:
             self._has_items.set()
 
     def pop(self, min_items: int) -> list[Item]:
-        """Remove and return the oldest batches: at least `min_items` items, or all if there are fewer.
+        """Remove and return at least `min_items` of the oldest items, or all items if fewer are queued.
 
-        They count towards the size limit until `mark_written` is called.
+        Items that were queued together are never split up. The returned items count towards `max_bytes` until
+        `mark_written` is called.
         """
         # Clear the event first, so that a batch added during the loop sets it again.
         self._has_items.clear()
@@ -328,10 +329,10 @@ class WriterThread:
         self._last_seq = 0
 
     def run(self, opened: Callable[[OpenResult], None]) -> None:
-        """Open the journal, and write the queued items until `stop`. This blocks, so use it as a thread's target.
+        """Open the journal and write queued items until `stop` is called. Use this as the thread's target.
 
         Args:
-            opened: Called once, in that thread, with the result of the first attempt to open the journal. After
+            opened: Called once, in the writer thread, with the result of the first attempt to open the journal. After
                 `OpenResult.BUSY` (another process is recording), this method returns at once.
         """
         try:
@@ -376,7 +377,7 @@ class WriterThread:
     def _check_pages(self) -> None:
         """Check the journal for corruption before appending to it, and rename it if it is damaged.
 
-        This is separate from opening the file because it is too slow to block startup.
+        The check is slow, so it runs after the file is reported as open, to avoid delaying startup.
         """
         try:
             if self._connection is not None:

@@ -1,5 +1,6 @@
 """Migrations that upgrade recorded data to the current format on read, without modifying the file.
 
-`state`, `samples` and `incidents` each end with an ordered list of `STEPS`, which `steps.apply_steps` selects by
-`FOLD_VERSION`. To add a step, see "Changing a stored format" in docs/contributing/architecture.md.
+The `state`, `samples` and `incidents` modules each define an ordered list of `STEPS`. `steps.apply_steps` runs the
+steps required for the reducer version (`FOLD_VERSION`) that wrote the data. To add a step, see "Changing a stored
+format" in docs/contributing/architecture.md.
 """

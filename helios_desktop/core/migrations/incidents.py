@@ -61,7 +61,9 @@ def upgrade_body(stored: SerializedBody) -> SerializedBody:
 
 
 def split_into_faults(stored: JsonObject) -> None:
-    """Convert a legacy incident (a single cause and only the longest outage) to one fault per member.
+    """Upgrade a legacy incident in place, giving it one fault per affected member.
+
+    The legacy format stored a single cause and only the longest outage.
 
     Raises:
         msgspec.ValidationError: The old incident is invalid or too large.

@@ -20,7 +20,8 @@ class _TailOrigin(Struct):
 def upgrade_samples(stored: bytes, fold_version: int) -> bytes:
     """Convert a checkpoint's uncompressed samples from `fold_version` to the current format.
 
-    Invalid samples are returned unchanged, so that they fail when the graphs are loaded and the state remains usable.
+    Invalid samples are returned unchanged, so that the checkpoint's state remains usable. The damage is detected later,
+    when the graphs are loaded.
     """
     if not any(step.applies_to(fold_version) for step in STEPS):
         return stored

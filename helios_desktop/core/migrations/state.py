@@ -122,8 +122,8 @@ def _convert_all_certainties(state: JsonObject) -> None:
 def _add_was_busy_before(state: JsonObject) -> None:
     """Add the `was_busy_before` flag to an ongoing outage.
 
-    Older versions did not store whether the cluster was handling writes before an outage. The flag is set if the
-    outage's latest possible start time equals the time of a recorded write.
+    The flag says whether the cluster was handling writes before the outage. Older versions did not store it, so it is
+    inferred: true if a write was recorded at the outage's latest possible start time.
     """
     if not state["outages"]:
         return

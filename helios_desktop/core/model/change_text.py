@@ -114,9 +114,10 @@ def subject_of(event: Event) -> str:
 
 
 def matches_unindexed_word(event_type: str, token: str) -> bool:
-    """Return whether a search token may match this event type's display text without being in the full-text index.
+    """Return whether a search token matches a word that the timeline adds to events of this type.
 
-    For example, "bec" matches `state_change` events, because the timeline adds the word "became".
+    These words are not in the full-text index. For example, "bec" matches `state_change` events, because the timeline
+    adds the word "became".
     """
     words = _UNINDEXED_WORDS.get(event_type, "") if event_type in EVENT_TYPES else "sent the unknown type"
     return any(word.startswith(token) for word in words.split())
@@ -125,7 +126,7 @@ def matches_unindexed_word(event_type: str, token: str) -> bool:
 def describe_change(event: Event) -> tuple[str, str]:
     """Describe an event as (main text, detail), such as `("node1 became leader,", "term 5")`.
 
-    The subject is `subject_of(event)`. If the detail is "", the main text ends with a full stop.
+    The node named in the text comes from `subject_of`. If the detail is "", the main text ends with a full stop.
     """
     subject = subject_of(event)
     what, more = _describe(event, subject)

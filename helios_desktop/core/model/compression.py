@@ -25,7 +25,9 @@ def compress(data: bytes, level: int = zlib.Z_DEFAULT_COMPRESSION) -> bytes:
 
 
 def pad(stream: bytes, original_bytes: int) -> bytes:
-    """Append zero bytes to a zlib stream if needed, so that `decompress` does not reject it for exceeding `MAX_RATIO`.
+    """Pad a zlib stream with zero bytes until its compression ratio is within `MAX_RATIO`.
+
+    `decompress` rejects streams with a higher ratio.
 
     Args:
         stream: A complete zlib stream.

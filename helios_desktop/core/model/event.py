@@ -91,12 +91,13 @@ class ConnectionEvent(Struct, frozen=True, gc=False):
 class Gap(Struct, frozen=True, gc=False):
     """A period in which data is or may be missing.
 
-    Used as the body of `gap` events, and of `subscription` events, where it covers the time that a topic was turned
-    off. Ongoing gaps are also stored in the cluster state.
+    Used as the body of `gap` and `subscription` events. In a `subscription` event, the period is the time during which
+    a topic was turned off. Ongoing gaps are also stored in the cluster state.
 
     Attributes:
         observer: The server whose data is missing, or "" for all servers.
-        cause: "disconnected", "lost", "topic_off", or "unwatched" if all monitored nodes have left the cluster.
+        cause: "disconnected", "lost" (messages were dropped), "topic_off" or "unwatched" (all monitored nodes have left
+            the cluster).
         until_ns: The end time, or None while the gap is ongoing.
         topic: The missing topic, or None if all topics are missing.
         lost: The number of missed messages, or None if unknown. After a reconnect, 0 means that the gateway replayed
@@ -111,7 +112,10 @@ class Gap(Struct, frozen=True, gc=False):
     lost: int | None = None
 
     def summary(self, event_type: str) -> str:
-        """Describe the gap (`no connection for 12.4 s`) or, for a `subscription` event, the toggled topic."""
+        """Return a line like `no connection for 12.4 s`.
+
+        For a `subscription` event, the line instead says which topic was turned on or off.
+        """
         if event_type == "subscription" and self.topic is not None:
             return f"Subscription turned {'off' if self.until_ns is None else 'on'}: {SUBSCRIPTIONS[self.topic].name}"
         length = "" if self.until_ns is None else duration_text(self.until_ns - self.since_ns)
@@ -153,7 +157,10 @@ class LeaderChange(Struct, frozen=True, gc=False):
     term: int | None
 
     def summary(self, _event_type: str) -> str:
-        """Return `node1 → node2, term 5`, or `node2 is leader, term 5` if the old leader is the same or unknown."""
+        """Return a line like `node1 → node2, term 5`.
+
+        After a re-election, or if the old leader is unknown, the line reads `node2 is leader, term 5`.
+        """
         is_same = self.old_leader is None or self.old_leader == self.new_leader
         return _with_term(
             f"{self.new_leader} is leader" if is_same else f"{self.old_leader} → {self.new_leader}", self.term
@@ -285,7 +292,10 @@ class NodeCrashed(Struct, frozen=True, gc=False):
 
 
 class ClusterReset(Struct, frozen=True, gc=False):
-    """Body of a `cluster_reset` event, emitted when members with the same names report a lower term than before."""
+    """Body of a `cluster_reset` event, emitted when known members report a lower term than before.
+
+    This suggests that the cluster was restored, or replaced by one with the same member names.
+    """
 
     old_term: int
     new_term: int
@@ -417,7 +427,8 @@ class Event(Struct, frozen=True, gc=False):
         observer: The gateway that reported the event.
         node: The affected node, or "" for cluster and connection events.
         body: The payload, whose class depends on `type`.
-        observation: The server's report of the event, or else the triggering observation. Includes the raw text.
+        observation: The server's report of the event. Without a report, the observation that triggered the event.
+            Includes the raw text.
         evidence: For an inferred event, the last observation with the old state and the first with the new state,
             oldest first. For a server-reported event, any observations that supplied missing details.
         after_ns: The exclusive lower bound on when an inferred event occurred (`at_ns` is the upper bound), or None if

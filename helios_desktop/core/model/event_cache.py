@@ -78,7 +78,10 @@ class EventCache:
         return list(self._events)
 
     def of_types(self, types: Container[str]) -> list[int]:
-        """Return the sorted numbers of cached events whose type is in `types` or is unknown."""
+        """Return the sorted numbers of the cached events whose type is in `types`.
+
+        Events with an unrecognized type (not in `EVENT_TYPES`) are always included, because they share a group.
+        """
         groups = (sizes for (name, _is_large), sizes in self._sizes.items() if not name or name in types)
         return sorted(chain.from_iterable(groups))
 

@@ -63,7 +63,10 @@ def split_unit(text: str) -> tuple[str, str]:
 
 
 def count_text(count: int | None, noun: str = "") -> str:
-    """Format an integer with digit grouping and an optional pluralized noun (`12 345 events`), or None as `—`."""
+    """Format an integer with digit grouping, like `12 345 events`.
+
+    The optional `noun` is pluralized unless the count is 1. None is formatted as `—`.
+    """
     if count is None:
         return UNKNOWN
     number = f"{count:,}".replace(",", NO_BREAK_SPACE).replace("-", _MINUS)
@@ -127,7 +130,10 @@ def size_text(size_bytes: int, of_bytes: int | None = None) -> str:
 
 
 def bytes_text(amount: float | None, unit: str = "B") -> str:
-    """Format bytes (`unit` "B") or bytes per second ("B/s") in decimal units, like `350 kB/s`, or None as `—`."""
+    """Format a size or a transfer rate in decimal units, like `350 kB/s`.
+
+    `unit` is "B" for a size and "B/s" for a rate. None is formatted as `—`.
+    """
     return UNKNOWN if amount is None else _scaled_text(amount, _SIZE_UNITS) + unit.removeprefix("B")
 
 
@@ -224,8 +230,8 @@ def duration_text(duration_ns: float) -> str:
 def duration_range_text(shortest_ns: int, longest_ns: int | None) -> str:
     """Format a minimum and a maximum duration as a range, such as `0.9 to 1.3 s`.
 
-    The minimum is rounded down and the maximum is rounded up. A minimum below 0.1 s is omitted (`up to 1.3 s`), as is a
-    maximum of None (`at least 14 s`). If both are omitted, the result is "".
+    The minimum is rounded down, and is omitted if it is below 0.1 s (`up to 1.3 s`). The maximum is rounded up, and is
+    omitted if it is None (`at least 14 s`). If both are omitted, the result is "".
     """
     is_in_seconds = (longest_ns or shortest_ns) < 120 * NS
 
@@ -308,7 +314,10 @@ def day_text(at_ns: EpochNs, zone: Zone) -> str:
 
 
 def minute_text(at_ns: EpochNs, zone: Zone, *, with_day: bool = False) -> str:
-    """Format a time like `10:31`, or `22 Nov 10:31` if `with_day`, in `zone` (None for local time)."""
+    """Format a time like `10:31`, or like `22 Nov 10:31` if `with_day` is true.
+
+    A `zone` of None means local time.
+    """
     day = f"{day_text(at_ns, zone)} " if with_day else ""
     return f"{day}{moment(at_ns, zone):%H:%M}{repeated_offset(at_ns, zone)}"
 
@@ -367,9 +376,9 @@ def row_time_text(at_ns: EpochNs, now_ns: EpochNs, style: Zone) -> str:
 
 
 def interval_text(after_ns: EpochNs, until_ns: EpochNs, zone: Zone) -> str:
-    """Format an interval like `between 10:31:00.123 and 10:31:05.123 UTC`, with dates if they differ.
+    """Format an interval like `between 10:31:00.123 and 10:31:05.123 UTC`.
 
-    A `zone` of None means local time.
+    Dates are included if the two times fall on different days. A `zone` of None means local time.
     """
     text = time_text if date_text(after_ns, zone) == date_text(until_ns, zone) else date_time_text
     return f"between {text(after_ns, zone, digits=3)} and {text(until_ns, zone, digits=3, with_zone=True)}"
@@ -410,7 +419,9 @@ def point_text(at_ns: EpochNs, zone: Zone, *, with_day: bool = False, step_s: fl
 
 
 class TimeFormatter:
-    """Time formatter for a report, which adds dates and UTC offsets if the report's range requires them.
+    """Formatter for the times in a report.
+
+    Times include the date if the report spans several days, and the UTC offset if it spans a DST change.
 
     Args:
         zone: The time zone, or None for local time.

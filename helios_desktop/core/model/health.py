@@ -43,10 +43,12 @@ class Writes(StrEnum):
 
 
 class Reachability(StrEnum):
-    """A member's reachability from its peers, regardless of whether the monitor can reach it.
+    """A member's reachability from its peers, as opposed to its reachability from the monitor.
 
-    UNREACHABLE means that it does not respond to its peers (or to the monitor, if no server reports peer data).
-    PARTITIONED means that its process is known to be running but has no network contact with its peers.
+    UNREACHABLE means that the member does not respond to its peers. If no server reports peer data, it means that the
+    member does not respond to the monitor.
+
+    PARTITIONED means that the member's process is known to be running but has no network contact with its peers.
     """
 
     REACHABLE = "reachable"
@@ -113,7 +115,7 @@ class MemberHealth(Struct, frozen=True, gc=False):
 
     Attributes:
         id: The member's name.
-        role: The Raft role. A member is only LEADER if it actually leads the cluster, whatever it reports itself. A
+        role: The Raft role. LEADER means that the member actually leads the cluster, not just that it claims to. A
             learner remains a learner while it is unreachable or partitioned.
         reachability: The member's reachability from its peers.
         reason: The evidence for `reachability`, if any.
@@ -124,8 +126,8 @@ class MemberHealth(Struct, frozen=True, gc=False):
             `since_ns`.
         is_stopped: Whether the process is known to have exited. False if a more specific cause of the failure was
             found.
-        silence: Set if the member is only considered unreachable because it does not respond to the monitor. The node
-            itself may be working.
+        silence: Failure details, set if the member does not respond to the monitor and no peer reports are available.
+            The member itself may still be working.
         other_role: The raw state reported by the server if it is not a known `Role`, otherwise "".
     """
 
@@ -140,9 +142,10 @@ class MemberHealth(Struct, frozen=True, gc=False):
     silence: Silence | None = None
     other_role: str = ""
     absent_ns: EpochNs = 0
-    """Time at which this member's absence was last confirmed, or 0 if its state is not inferred from absence.
+    """Time at which the member was last confirmed to be missing.
 
-    Any report from another member counts as confirmation, even if it does not mention this member.
+    Any report from another member counts as confirmation, even if it does not mention this member. The value is 0
+    unless the member's state is inferred from its failure to report.
     """
 
     @property
@@ -182,7 +185,8 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
         text: A message describing the evidence.
         level: The implied health level. HEALTHY for informational notes and problems that have already ended.
         evidence: The supporting observation, if any.
-        since_ns: The start of the problem, or the time of the last report before it. None means now.
+        since_ns: The start of the problem. If the exact start is unknown, the time of the last report before the
+            problem. None means now.
         until_ns: The end of the problem, if it was already over when it was detected.
         is_probable: Whether the diagnosis is uncertain, because another cause could produce the same symptoms.
         detail: A short description of the measurement.
@@ -224,7 +228,7 @@ class ClusterHealth(Struct, frozen=True, gc=False):
         writes: The write availability.
         writes_text: A message describing `writes`, such as `No writes for 40 s.`
         has_leader: Whether there is a leader, or None if unknown.
-        leader: The leader's name. May be None even if there is a leader.
+        leader: The leader's name, or None if there is no leader or its name is unknown.
         leader_since_ns: The time the leader was elected, or None if the election was not observed.
         term: The leader's term. An isolated candidate's higher term is ignored.
         votes: The voter counts and quorum size, or None until the members are known.

@@ -61,7 +61,7 @@ class Certainty(StrEnum):
 
 
 class Outage(Struct, frozen=True, gc=False):
-    """A period in which the cluster could not write. Measured once, so that all views agree.
+    """A period in which the cluster could not write. All views share this measurement, so they agree.
 
     Attributes:
         began_ns: The earliest and latest possible start, in nanoseconds since the epoch.
@@ -71,7 +71,8 @@ class Outage(Struct, frozen=True, gc=False):
         certainty: The confidence that the whole cluster was affected.
         is_begin_seen: False if the outage may have started before `began_ns`, during a monitoring gap.
         had_leader: Whether there was a leader for several seconds of the outage, even if it ended with an election.
-        is_refused: Whether writes were refused due to an alarm. They are still committed to the log, but not applied.
+        is_refused: Whether writes were refused due to an alarm. Refused writes are still committed to the log, but not
+            applied.
         is_unapplied: Whether the leader had a large backlog of committed but unapplied entries.
         may_be_over: True if the end has not been observed, but current reports no longer show that writes are stopped.
         earlier_ns: The time trimmed from the start of `began_ns` to avoid overlapping the previous outage. It still
@@ -125,8 +126,8 @@ class Outage(Struct, frozen=True, gc=False):
     def is_harmful(self) -> bool:
         """Whether to report this period as an outage rather than as a possible pause.
 
-        It must be ongoing, or have lasted at least 0.1 s. If unobserved members may have kept writing
-        (`Certainty.LOCAL`), it must have lasted at least 8 s.
+        True if the period is ongoing or lasted at least 0.1 s. With `Certainty.LOCAL`, unobserved members might have
+        kept writing, so the period only counts once it has lasted 8 s.
         """
         if self.certainty is Certainty.LOCAL:
             return self.shortest_ns >= _SERIOUS_NS
@@ -143,7 +144,10 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def observed_text(self) -> str:
-        """The names in `observed` formatted as a list, with a fallback for old recordings that lack them."""
+        """The member names in `observed`, formatted for use in a sentence.
+
+        Old recordings lack these names, so the text falls back to "the watched part of the cluster".
+        """
         return members_text(self.observed) or "the watched part of the cluster"
 
     @property
@@ -337,9 +341,11 @@ class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
 
 
 class FindingSpan(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, omit_defaults=True):
-    """A period in which the rule named `cause` kept reporting the same finding for `node` ("" for the cluster).
+    """A period in which a rule kept reporting the same finding.
 
     Attributes:
+        cause: The rule name.
+        node: The affected member, or "" for the cluster.
         is_probable: Whether the diagnosis is uncertain, because another cause could produce the same symptoms.
         is_begin_seen: False if the monitor missed the start, so the problem may have started earlier.
         is_end_seen: False if the monitor missed the end, so the problem may have lasted longer.
@@ -366,7 +372,10 @@ class FindingSpan(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, 
     last_ns: EpochNs
     """Times at which the rule first (`found_ns`) and last fired."""
     held_s: Annotated[float, Meta(ge=0, le=1e10)] = 0
-    """Total time the rule was observed firing. Time during which the monitor was suspended is mostly excluded."""
+    """Total time for which the rule was observed firing.
+
+    The time added per tick is capped, so a period in which the monitor was suspended adds very little.
+    """
     lingers_ns: DurationNs = 0
     """Time for which the rule keeps firing after the problem ends."""
 
@@ -399,7 +408,7 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     Attributes:
         cause: The rule name. Recordings may contain rule names that are unknown to this version.
         node: The affected member, or "" for the cluster.
-        since_ns: The start of the fault, or the time of the last report before it.
+        since_ns: The start of the fault. If the exact start is unknown, the time of the last report before the fault.
         until_ns: The end of the fault, or None while it is ongoing.
         severity: The fault's severity.
         ending: The reason the fault ended, or None while it is ongoing.
@@ -496,7 +505,10 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     """
 
     subject: str
-    """The incident's topic, with `+` appended until no other open incident has the same subject. Part of `key`."""
+    """Name that distinguishes this incident from other open incidents. Part of `key`.
+
+    It consists of `topic`, followed by as many `+` characters as are needed to make it unique.
+    """
     opened_ns: EpochNs
     is_closed: bool = False
 
@@ -512,7 +524,10 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     """Number of outages missing from `outages`. Version 0.2.0 only recorded the longest outage."""
     clues: tuple[Clue, ...] = ()
     new_leader: str | None = None
-    """The most recent leader, if a member had a fault and leadership changed."""
+    """The most recent leader, or None if it is unknown or the same as before the incident.
+
+    Only set for unplanned incidents in which a member had a fault.
+    """
     votes: Votes | None = None
     """Voter counts at the point when the fewest voters were available, or None if unknown."""
     wrote: bool = False
@@ -559,7 +574,10 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def names(self) -> tuple[str, ...]:
-        """The member names to pass to `capitalized`, so that they keep their case at the start of a message."""
+        """The member names that can appear in the incident's messages.
+
+        Pass them to `capitalized`, so that a name at the start of a sentence keeps its case.
+        """
         return (*self.nodes, *(node for outage in self.outages for node in outage.observed))
 
     @property
@@ -645,7 +663,10 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def worst_ns(self) -> EpochNs:
-        """The midpoint of the longest outage or, failing that, of the main fault, in epoch nanoseconds."""
+        """The midpoint of the incident's worst period, in epoch nanoseconds.
+
+        That period is `outage`. If there is no outage or its minimum duration is 0, the main fault is used instead.
+        """
         outage = self.outage
         if outage is not None and outage.shortest_ns:
             return outage.began_ns.latest + outage.shortest_ns // 2
@@ -714,8 +735,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def writes_text(self) -> str:
         """A user-facing message describing the incident's impact on writes.
 
-        Examples are `Writes were slow.` and `Writes continued.` The message only adds to the information in `outages`,
-        and is "" if there is nothing to add.
+        Examples are `Writes were slow.` and `Writes continued.` The entries in `outages` are not described. The message
+        is "" if there is nothing to add to them.
         """
         if self.saw_outage and not self.outages:
             return "Writes were stopped for part of the time."
@@ -754,8 +775,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def worst_outage(self) -> str:
         """A phrase such as `writes are stopped` if an outage is the incident's most severe effect, otherwise "".
 
-        A risk of data loss is more severe than any outage. An outage is ignored if `Outage.is_harmful` is false, or if
-        it has ended and may have lasted less than `NOTICEABLE_S`.
+        A risk of data loss is more severe than any outage. An outage only counts if `Outage.is_harmful` is true. An
+        outage that has ended must also be known to have lasted at least `NOTICEABLE_S`.
         """
         outage = self.outage
         is_about_data = any(fault.cause in _DATA_CAUSES for fault in self.faults)
@@ -804,9 +825,12 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def record(self) -> dict[str, object]:
         """Return the incident as a JSON object, with times in RFC 3339 and None for missing values.
 
-        The keys are `id`, `node_ids`, `since`, `until`, `ending`, `planned`, `new_leader` and `votes`; `cause`,
-        `probable`, `detail` and `value` from `main`; `outage_s` and `outage_proved` from `outage`; and the lists
-        `faults` and `outages`, with the `record` of each.
+        The keys are:
+
+        - `id`, `node_ids`, `since`, `until`, `ending`, `planned`, `new_leader` and `votes`, for the whole incident.
+        - `cause`, `probable`, `detail` and `value`, for the main fault.
+        - `outage_s` and `outage_proved`, for the ongoing or worst outage.
+        - `faults` and `outages`, which list the `record()` of every fault and outage.
         """
         main = self.main
         outage = self.outage

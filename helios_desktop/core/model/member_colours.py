@@ -33,7 +33,7 @@ _MEMBERS_PER_STROKE: Final = 3
 
 
 def assign_slots(slots: Mapping[str, int], names: Collection[str]) -> dict[str, int]:
-    """Return a copy of `slots` with an unused slot for each new name.
+    """Assign a free slot to each new name, and return an updated copy of `slots`.
 
     A slot is a number that selects a colour and line style.
 

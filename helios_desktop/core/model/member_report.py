@@ -34,8 +34,8 @@ KEPT_MEASUREMENTS: Final = 16
 KEPT_COUNTS: Final = 15
 """Number of `RequestCounts` samples to keep per peer.
 
-A link's median latency is computed from 50 responses, so the samples must span at least that many. With a 250 ms
-heartbeat, 50 responses take 12.5 s, and one sample arrives per second.
+A link's median latency covers its last 100 requests, so it needs 50 responses to reflect a change. With a 250 ms
+heartbeat, these responses take 12.5 s. One sample arrives per second, so 15 samples cover them.
 """
 RESERVED_FILES: Final = 150
 """Number of file descriptors that etcd reserves for storage and peers, so that clients cannot exhaust its limit."""
@@ -186,7 +186,7 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
     evaluation. Read display-only values from `NodeContext.status_message`.
 
     Attributes:
-        after_ns: The time of the request. The status was true at some time between `after_ns` and `at_ns`.
+        after_ns: The time of the request. The member was in this state at some time between `after_ns` and `at_ns`.
         at_ns: The time of the response.
         role: The member's own view of its role.
         term: The member's current term.
@@ -224,7 +224,7 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
 
     @property
     def has_log_restarted(self) -> bool:
-        """Whether the log ends before the commit index, as it does after a snapshot on the Go server.
+        """Whether the log ends before the commit index, as it does after a snapshot on the Helios Go server.
 
         `log_end` and `match_indices` then count from 1 again, and cannot be compared with `commit_index`.
         """
@@ -262,7 +262,7 @@ class RequestCounts(Struct, frozen=True, gc=False, array_like=True):
 
 
 class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
-    """A member's view of its link to a peer from which it expects messages.
+    """A member's own view of its link to a peer that is expected to send messages.
 
     Attributes:
         contact_ns: A lower bound on the arrival time of the last message, or None if no message is known.
@@ -396,7 +396,7 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
 class Usage(Struct, frozen=True, gc=False, array_like=True):
     """A resource usage sample in `MemberReport.trend`, retained for longer than a full `Measurement`.
 
-    `revision` is as in `MemberStatus`, and the other fields are as in `Measurement`. None means unknown.
+    `revision` is copied from `MemberStatus`, and the other fields from `Measurement`. None means unknown.
 
     Attributes:
         at_ns: The time of the sample.
@@ -421,8 +421,8 @@ class PeerRoundTrip(Struct, frozen=True, gc=False):
     Attributes:
         ms: The latest value.
         before_ms: The previous value, from about 30 s earlier, or 0 if unknown.
-        usual_ms: The baseline for detecting increases: a conservative (high) estimate of the lowest round-trip time
-            since the member started.
+        usual_ms: The baseline for detecting increases. It estimates the lowest round-trip time since the member
+            started, and errs on the high side.
         first_ns: The arrival time of the first value for this peer.
     """
 
@@ -448,7 +448,7 @@ class DataHash(Struct, frozen=True, gc=False):
     Attributes:
         hash: The hash as the member reported it.
         revision: The last revision that the hash covers.
-        compact_revision: The revision of the last compaction. Hashes are only comparable if it is the same.
+        compact_revision: The revision of the last compaction. Two hashes are only comparable if this revision matches.
         comparison: An increasing sequence number shared by hashes that were requested together.
     """
 
@@ -488,8 +488,8 @@ class MemberReport(Struct, frozen=True, gc=False):
             include a term.
         stopped: The server's report that the member is stopped. Cleared by the next status.
         timed_out: The last status request, if it timed out while other requests succeeded. Cleared by the next status.
-        members: The member list sorted by ID, with the observation that first reported it on this connection. Includes
-            the member itself unless its server omits it.
+        members: The member list sorted by ID, with the observation that first reported it on this connection. The list
+            includes this member, unless the server leaves it out.
         lists_itself_twice: Whether another entry in the list has this member's ID.
         hides_members: Whether the server or a proxy withholds the member list. If so, `members` only contains members
             that have responded.
@@ -573,9 +573,9 @@ class MemberReport(Struct, frozen=True, gc=False):
 
 
 def with_status(report: MemberReport, status: MemberStatus, observation: Observation) -> MemberReport:
-    """Return a copy of `report` with the `status` that `observation` reported.
+    """Return a copy of `report` updated with a new status, which came from `observation`.
 
-    The role, the term and the status history are updated, and `stopped` and `timed_out` are cleared.
+    The role, the term and the status history are updated. `stopped` and `timed_out` are cleared.
     """
     role = report.role if report.has_role(status.role) else Sourced(status.role, observation)
     is_same_term = status.term is None or status.term == report.latest_term
@@ -591,7 +591,10 @@ def with_status(report: MemberReport, status: MemberStatus, observation: Observa
 
 
 def with_measurement(report: MemberReport, measurement: Measurement, observation: Observation) -> MemberReport:
-    """Return a copy of `report` with the `measurement` that `observation` reported, and with an updated trend."""
+    """Return a copy of `report` updated with a new measurement, which came from `observation`.
+
+    If a usage sample is due, it is added to `trend`, and older samples are thinned out.
+    """
     trend = report.trend
     at_ns = measurement.at_ns
     if not trend or at_ns - trend[-1].at_ns >= _FINE_TREND_PERIOD_NS:

@@ -32,7 +32,7 @@ def message_summary(body: Body) -> str:
 
 
 def stats_summary(stats: Stats) -> str:
-    """Format the average, p99 and maximum latency. Show the minimum instead if p99 is unavailable."""
+    """Format the average, p99 and maximum latency. If p99 is unavailable, the minimum takes its place."""
     if not stats.count:
         return UNKNOWN  # without samples, the zeros are not measurements
     p99 = "" if stats.p99_value_ms is None else f", p99 {latency_text(stats.p99_value_ms)}"
@@ -70,7 +70,10 @@ def _snapshot(snapshot: Snapshot) -> str:
 
 
 def _metric(name: str, metric: Metric) -> str:
-    """Return the metric's `name` and value, like `queue 12`, or for a histogram `count of duration_seconds 12`."""
+    """Format a metric's name and value, like `queue 12`.
+
+    For a histogram, the value is labelled as a count, like `count of duration_seconds 12`.
+    """
     value = metric.value if isinstance(metric.value, int) else f"{metric.value:g}"
     return f"count of {name} {value}" if metric.is_distribution else f"{name} {value}"
 
@@ -121,7 +124,10 @@ def _latency(latency: Latency) -> str:
 
 @message_summary.register
 def _custom_metrics(message: CustomMetrics) -> str:
-    """List up to four metric values, the number omitted, and up to four removed metrics."""
+    """Return a line like `queue 12, workers 3, cache removed`.
+
+    At most four values and four removed metrics are listed. Further values are only counted, as in `2 more`.
+    """
     shown = [_metric(name, metric) for name, metric in list(message.metrics.items())[:4]]
     if len(message.metrics) > len(shown):
         shown.append(f"{len(message.metrics) - len(shown)} more")

@@ -19,7 +19,7 @@ STATUS_PERIOD_S: Final = 5.0
 """Interval between status messages from a Helios gateway (protocol docs, "Status Update")."""
 STATUS_PERIOD_NS: Final = round(STATUS_PERIOD_S * NS)
 Int64 = Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)]
-"""Signed 64-bit integer. JSON allows larger numbers, but every valid timestamp fits."""
+"""Signed 64-bit integer. Decoding rejects larger JSON numbers, which cannot be valid timestamps."""
 MAX_SLOWDOWN: Final = 4
 """Maximum factor by which polling may be slowed down. Slower polling would leave gaps in the metric graphs."""
 Slowdown = Annotated[int, Meta(ge=1, le=MAX_SLOWDOWN)]

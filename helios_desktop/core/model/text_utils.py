@@ -8,12 +8,18 @@ _MAX_NAMES: Final = 4
 
 
 def capitalized(phrase: str, *names: str) -> str:
-    """Capitalise the first letter, unless the phrase starts with one of the `names`, such as the member `node1`."""
+    """Capitalise the first letter of `phrase`.
+
+    A phrase that starts with one of `names` is returned unchanged, so that a name like `node1` keeps its case.
+    """
     return phrase if phrase.startswith(tuple(filter(None, names))) else phrase[:1].upper() + phrase[1:]
 
 
 def as_sentence(phrase: str, *names: str) -> str:
-    """Append a full stop, and capitalise the phrase unless it starts with one of the `names`, such as `node1`."""
+    """Capitalise `phrase` and append a full stop.
+
+    If the phrase starts with one of `names`, such as `node1`, that name keeps its case.
+    """
     return f"{capitalized(phrase, *names)}."
 
 

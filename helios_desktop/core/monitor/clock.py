@@ -30,10 +30,11 @@ T = TypeVar("T")
 
 
 def shifted(value: T, by_ns: DurationNs) -> T:
-    """Return a copy of a state, or any part of one, adjusted for a clock that was set forward by `by_ns`.
+    """Return a copy of `value` with its times adjusted for a clock that was set forward by `by_ns`.
 
-    Struct and named tuple fields are adjusted according to their annotations: an `EpochNs` moves with the clock, an
-    `OffsetNs` moves the opposite way, and a `DurationNs` is unchanged. A value of 0 means "never" and is preserved.
+    `value` is a cluster state or a part of it. Struct and named tuple fields are adjusted according to their
+    annotations: an `EpochNs` moves with the clock, an `OffsetNs` moves the opposite way, and a `DurationNs` is
+    unchanged. A time of 0 means "never" and is preserved.
     """
     return _shifted(value, by_ns, None)  # type: ignore[no-any-return]
 
@@ -86,7 +87,7 @@ def _kind_in(annotation: object) -> TimeKind | None:
 class Clock:
     """A monitor's clock: a monotonic clock plus an offset, `shift_ns`.
 
-    Changing the system time does not affect `now_ns`. It jumps only if the monitor changes `shift_ns`.
+    `now_ns` is not affected by changes to the system time, and only jumps when the monitor changes `shift_ns`.
 
     Args:
         steady_ns: The monotonic clock; see `make_clock`.

@@ -79,15 +79,19 @@ class ClusterCheck:
 
     @property
     def is_ready(self) -> bool:
-        """Whether the test passed: at least one server works, and any others failed only because they are down."""
+        """Whether the test passed.
+
+        At least one server must work. The other servers can be down, but must not have failed for any other reason.
+        """
         down = [address for address, result in self.failures.items() if self._is_down(address, result)]
         return bool(self.working) and len(self.working) + len(down) == len(self.results)
 
     @property
     def should_monitor(self) -> bool:
-        """Whether to monitor the cluster: at least one server works, or retrying could overcome all the failures.
+        """Whether the results justify monitoring the cluster.
 
-        False if no server works and a failure needs action from the user, or if there are no results yet.
+        True if at least one server works, or if every failure could be resolved by retrying rather than by the user.
+        False if there are no results yet.
         """
         return bool(self.working) or (bool(self.failures) and all(map(_may_recover, self.failures.values())))
 
@@ -130,7 +134,10 @@ class ClusterCheck:
                     has_tried_login.set()
 
     async def _watch_members(self) -> None:
-        """Run a monitor until all members have reported, since one server knows little about the others."""
+        """Monitor the cluster briefly and store the result in `state`.
+
+        One server knows little about the others, so this waits up to `DISCOVERY_TIMEOUT_S` for all members to report.
+        """
         monitor = Monitor(self.config, now_ns=self._now_ns)
         is_complete = asyncio.Event()
 
@@ -161,7 +168,10 @@ def responding_members(state: ClusterState) -> dict[str, str]:
 
 
 def _is_complete(state: ClusterState) -> bool:
-    """Return whether the health is known and every member has responded or is known to be lost."""
+    """Return whether member discovery has finished.
+
+    The cluster's health must be known. Each member must either have responded or be known to be lost.
+    """
     lost = {member.id for member in state.health.members.values() if member.is_lost}
     return state.health.level is not Health.UNKNOWN and state.members.keys() <= lost | responding_members(state).keys()
 

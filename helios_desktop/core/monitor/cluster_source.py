@@ -46,7 +46,7 @@ class ClusterSource(Protocol):
         """The journal's write status, or None if nothing is being recorded."""
 
     def now_ns(self) -> EpochNs:
-        """Return the current time, or the time at the end of a recording."""
+        """Return the current time. For a recording, return the time at which it ends."""
 
 
 def environment_of(cluster: ClusterSource) -> str:

@@ -45,7 +45,10 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import in_background
 
 METRICS_TIMEOUT_S: Final = 6.0
-"""Time limit for the first metrics. They are polled every two seconds, and several ports may have to be tried."""
+"""Maximum time to wait for a member's first metrics.
+
+This allows for the two-second polling interval, and for trying several ports.
+"""
 STEP_TIMEOUT_S: Final = 60.0
 """Fallback time limit for the login and WebSocket steps.
 
@@ -134,7 +137,8 @@ async def try_tls(endpoint: Endpoint, now_ns: EpochNs) -> StepConclusion:
         now_ns: The current time, to compare with the certificate's expiry.
 
     Returns:
-        A failure on a network or TLS error or after `CONNECT_TIMEOUT_S`, or a warning if verification is off.
+        The step's result. A network error, a TLS error or a timeout (`CONNECT_TIMEOUT_S`) fails the step. Disabled
+        certificate verification produces a warning.
     """
     address = endpoint.address
     tls = endpoint.tls
@@ -171,7 +175,7 @@ async def try_client_certificate(endpoint: Endpoint, now_ns: EpochNs) -> StepCon
         now_ns: The current time, to compare with the certificate's expiry.
 
     Returns:
-        A failure on a rejection or a network error, or after `CONNECT_TIMEOUT_S`.
+        The step's result. A rejection, a network error or a timeout (`CONNECT_TIMEOUT_S`) fails the step.
     """
     address = endpoint.address
     tls = endpoint.tls
@@ -309,9 +313,10 @@ class GatewayChecks:
         return ok(f"Using the given token (JWT), valid for {age_text(expires_ns - now_ns)}.")
 
     async def try_socket(self) -> StepConclusion:
-        """Wait up to `STEP_TIMEOUT_S` for the session to open its WebSocket. Call `try_login` first to start it.
+        """Wait up to `STEP_TIMEOUT_S` for the session to open its WebSocket.
 
-        A connection error or a timeout is returned as a failed result rather than raised.
+        Call `try_login` first, because it starts the session. A connection error or a timeout is returned as a failed
+        result rather than raised.
         """
         session = self._session
         if await self._wait_for(lambda: Phase.SYNCING in session.reached, STEP_TIMEOUT_S):
@@ -319,7 +324,7 @@ class GatewayChecks:
         return failed(session.failure or Failure(Cause.TIMEOUT))
 
     async def try_status(self) -> StepConclusion:
-        """Wait up to the constructor's `status_s` for a status on the WebSocket. Call it after `try_socket`.
+        """Wait up to `status_s` seconds for a status message on the WebSocket. Call this after `try_socket`.
 
         Returns:
             A result describing the status, or a failure with the likely cause if no status arrives.
@@ -403,11 +408,11 @@ class MemberChecks:
         self._status_s = status_s
 
     async def try_status(self) -> StepConclusion:
-        """Start the session, and wait up to the constructor's `status_s` for a status. Call it before the other steps.
+        """Start the session and wait up to `status_s` seconds for a status. Call this before the other steps.
 
         Returns:
-            A failure on a connection error or a timeout. Otherwise a result describing the status, which is
-            a warning if there are health problems.
+            A result describing the status. Health problems produce a warning. A connection error or a timeout fails the
+            step.
         """
         session = self._session
         address = session.endpoint.address

@@ -47,7 +47,8 @@ async def check(
         status_within_s: How long to wait for the first status.
 
     Yields:
-        One result per step of `check_plan`, as soon as it is known. An unapproved server yields a single failure.
+        One result per step of `check_plan`, as soon as it is known. If the stored secret is not approved for this
+        server, a single failure is yielded instead.
     """
     # aiohttp takes 0.2 s to import, so it is imported after the dialog has been painted.
     from helios_desktop.core.monitor.common_check_steps import prepare_steps  # noqa: PLC0415 - see above

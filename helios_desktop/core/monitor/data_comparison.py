@@ -124,7 +124,10 @@ async def compare_data(
 
 
 async def _read_positions(sessions: Mapping[str, ComparingSession], errors: dict[str, str]) -> dict[str, DataPosition]:
-    """Read the data position of each member that has not failed yet, adding new failures to `errors`."""
+    """Read each member's revision and Raft indices.
+
+    Members that are already in `errors` are skipped. If a request fails, its error message is added to `errors`.
+    """
     positions = {}
     for node in (node for node in sessions if node not in errors):
         try:
@@ -137,12 +140,13 @@ async def _read_positions(sessions: Mapping[str, ComparingSession], errors: dict
 def _revision_differences(
     first: Mapping[str, DataPosition], second: Mapping[str, DataPosition], third: Mapping[str, DataPosition]
 ) -> dict[str, str]:
-    """Detect members whose revision shows that their data differs, and return a message for each, keyed by name.
+    """Detect differing data by comparing revisions. Return a message for each affected member, keyed by name.
 
     Once a member has applied all of a peer's committed entries, its revision should be at least as high as the peer's.
-    A lower revision means that the data differs. The fields of one status response are not read atomically, so the
-    values come from three successive readings: the peer's position from `first`, the member's applied index from
-    `second`, and the member's revision from `third`.
+    A lower revision means that the data differs.
+
+    The fields of one status response are not read atomically, so three successive readings are needed. `first` supplies
+    the peer's commit index and revision, `second` the member's applied index, and `third` the member's revision.
     """
     differences = {}
     for node, other in permutations(third, 2):

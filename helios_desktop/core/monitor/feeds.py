@@ -1,7 +1,7 @@
 """Feeds that supply a monitor with observations, either from its own sessions or relayed by a gateway.
 
 A monitor starts with a `DirectFeed`. It switches to a `RelayedFeed` when the gateway sends a checkpoint (see
-`relay.py`), and back when it receives an ordinary single-node message.
+`relay.py`). It switches back when the gateway sends an ordinary single-node message.
 """
 
 import asyncio
@@ -64,7 +64,10 @@ class FeedOwner(Protocol):
         """Apply observations to the state in order, record them, and call the monitor's listeners."""
 
     def fail(self, error: Exception) -> None:
-        """Make the monitor's `run` fail with this error. If `run` is not running, the error is raised here."""
+        """Stop the monitor by making its `run()` fail with `error`.
+
+        If the monitor is not running, this call raises the error instead.
+        """
 
     def replace_projection(self, state: ClusterState, series: SeriesStore, ended_ns: EpochNs) -> None:
         """Replace the state and start a new run in the journal.
@@ -81,8 +84,8 @@ class FeedOwner(Protocol):
     def fetch_missing_history(self) -> None:
         """Start a background download of the history that precedes the relaying gateway's last checkpoint.
 
-        The download cannot start until the run created by `continue_from` has been written to the journal, so call this
-        repeatedly. At most one download is started per run.
+        This does nothing until the run created by `continue_from` has been written to the journal, so keep calling it.
+        At most one download is started per run.
         """
 
 
@@ -102,9 +105,10 @@ class DirectFeed:
         self._pending: list[Observation] = []
 
     def on_observation(self, observation: Observation) -> None:
-        """Apply an observation to the monitor, after any that are still queued. Call it on the event loop.
+        """Apply an observation to the monitor, preserving arrival order. Call this on the event loop.
 
-        WebSocket frames are batched until the end of the loop iteration, or until `MAX_BATCH` are pending.
+        WebSocket frames are queued until the end of the loop iteration, or until `MAX_BATCH` frames are pending. Any
+        other observation flushes the queue immediately.
         """
         self._pending.append(observation)
         if observation.kind is not Kind.FRAME or len(self._pending) >= MAX_BATCH:
@@ -165,7 +169,7 @@ class RelayedFeed:
     """Feed that applies the observations and ticks relayed by a gateway, using the gateway's clock.
 
     Pass relayed messages to `on_relayed`, and local observations to `on_observation`. A relayed checkpoint replaces
-    the monitor's state and this feed.
+    the monitor's state, and the monitor then continues with a new `RelayedFeed`.
 
     Args:
         owner: The monitor to update.
@@ -211,8 +215,9 @@ class RelayedFeed:
     def on_relayed(self, message: Checkpoint | Sequence[Observation]) -> None:
         """Apply relayed observations, or replace the monitor's state with a relayed checkpoint.
 
-        After a lost connection, a new checkpoint is required, and it is held back until observations follow. A stuck
-        gateway still sends its stale state, so a checkpoint alone does not confirm recovery.
+        After a lost connection, observations are ignored until a new checkpoint arrives. A checkpoint alone does not
+        confirm recovery, because a stuck gateway still sends its stale state. The checkpoint is therefore only applied
+        once an observation follows it.
         """
         owner = self._owner
         if isinstance(message, Checkpoint) and self.is_cut_off:

@@ -17,8 +17,8 @@ from helios_protocol.timestamps import NS
 FIRST_STATUS_TIMEOUT_S: Final = 13.0
 """Time to wait for a server's first status after connecting.
 
-A gateway sends a status every 5 s, so this allows for two. A session gives up on a silent server after 12 s, so its own
-error is reported before this limit is reached.
+This covers two of a gateway's 5 s status intervals. It also exceeds the session's 12 s timeout for a silent server, so
+the session reports its own error first.
 """
 
 
@@ -99,9 +99,9 @@ class FirstConnection:
     Call `update` after each observation, then read the attributes. The connection succeeds when any server sends a
     valid status, and fails when all servers have failed once.
 
-    If no server responds, the cluster may just be down. For direct connections to members, or if `is_known` is true,
-    this sets `outage` and is not fatal. For a new gateway address it sets `failure`: a gateway runs separately from the
-    cluster, so the address is probably wrong.
+    If no server responds, the cluster might just be down, so the tracker sets `outage`, which is not fatal. The
+    exception is a new gateway address (`is_known` is false). A gateway runs separately from the cluster, so the address
+    is probably wrong, and the tracker sets `failure`.
 
     Args:
         needs_status: Whether a status is required. If false, any message counts as success. Pass False when not
@@ -128,9 +128,10 @@ class FirstConnection:
         self.outage: ConnectionFailure | None = None
 
     def update(self, state: ClusterState, events: Iterable[Event]) -> None:
-        """Update `is_established`, `failure` and `outage` from the state after an observation, and its events.
+        """Update `is_established`, `failure` and `outage` after an observation.
 
-        Call it for ticks too, which drive the timeouts. It does nothing once `is_established` or `failure` is set.
+        Pass the resulting state and the events that the observation produced. Call this for ticks too, because they
+        drive the timeouts. Once `is_established` or `failure` is set, further calls do nothing.
         """
         if self.is_established or self.failure is not None:
             return

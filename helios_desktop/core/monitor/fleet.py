@@ -128,11 +128,12 @@ class Fleet:
     async def open(self, config: ClusterConfig) -> OpenCluster:
         """Start monitoring a cluster in a background task, without waiting for a connection.
 
-        If the cluster is already open, it is reused. If its settings differ, such as the password, it reconnects and
-        keeps its subscriptions.
+        A cluster that is already open is reused. If `config` changes a setting such as the password, the monitor
+        reconnects and keeps its subscriptions.
 
         Returns:
-            The cluster, as soon as it has a `monitor`, or a `message` that says why there is nothing to show.
+            The open cluster. The call waits until either its `monitor` is set or its `message` explains why there is no
+            data.
         """
         opened = self.find(config)
         if opened is None:
@@ -206,7 +207,10 @@ class Fleet:
             self._start_watching(opened)
 
     def _allow_typed_password(self, config: ClusterConfig) -> bool:
-        """Unblock a password that the user has just typed, and return whether it was previously rejected."""
+        """Allow a rejected password to be tried again if the user has just typed it.
+
+        Return True if the password was removed from `refused`.
+        """
         return config.credentials.is_typed and self.refused.allow(config.credentials)
 
     # Tasks
@@ -229,9 +233,9 @@ class Fleet:
         return task
 
     def _previous_tasks(self, key: ClusterKey | None) -> set[asyncio.Task[None]]:
-        """Return a cluster's cancelled monitoring tasks that have not finished, and so may still be using its journal.
+        """Return a cluster's monitoring tasks that were cancelled but have not finished.
 
-        If `key` is None, return the demo's unfinished tasks.
+        These tasks might still be using the cluster's journal. If `key` is None, return the demo's unfinished tasks.
         """
         if key is None:
             return {task for task, other in self._tasks.items() if other is None}

@@ -1,8 +1,8 @@
 """Find a cluster's journal by saved ID or address.
 
-Journals, open clusters and CLI commands share the same matching rule. It relies only on user input (the saved cluster,
-or else the addresses), never on what a server reports. Each journal identifies its cluster in the `meta` table, so
-files never need to be renamed.
+Journals, open clusters and CLI commands all use `ClusterKey.matches` to recognize a cluster. Matching relies only on
+user input (the saved ID, or else the addresses), never on what a server reports. Each journal identifies its cluster in
+the `meta` table, so files never need to be renamed.
 """
 
 import logging
@@ -134,7 +134,8 @@ def _read_journal_info(path: Path) -> JournalInfo | None:
 def find_journal(histories: Iterable[JournalInfo], key: ClusterKey) -> JournalInfo | None:
     """Return the most recent journal that matches a cluster, or None if there is no match.
 
-    `histories` must be ordered as by `list_journals`. A match by saved ID takes precedence over a match by address.
+    `histories` must be sorted newest first, as `list_journals` returns them. A match by saved ID takes precedence over
+    a match by address.
     """
     matching = (history for history in histories if history.key.matches(key) and not is_set_aside(history.path))
     return min(matching, key=lambda history: bool(key.owner) and not history.key.owner, default=None)
@@ -145,8 +146,8 @@ def choose_journal(key: ClusterKey, default: Path) -> JournalInfo:
 
     Args:
         key: The cluster.
-        default: The path for a new journal, whose parent folder is also searched for an existing journal. If another
-            journal has this path, a number is added to the name.
+        default: The preferred path for a new journal. If the path is taken, a number is added to the file name.
+            Existing journals are looked up in the same folder.
     """
     histories = list_journals(default.parent)
     if (own_history := find_journal(histories, key)) is not None:

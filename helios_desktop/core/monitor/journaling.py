@@ -1,4 +1,4 @@
-"""Run a monitor with a journal attached, and manage its files. Used by the GUI and the gateway."""
+"""Run a monitor with a journal attached, and manage the journal files. Used by the GUI and the gateway."""
 
 import asyncio
 import os
@@ -216,7 +216,10 @@ def notification_log_of(config: ClusterConfig, folder: Path) -> Path | None:
 
 
 def remove_old_demos(folder: Path) -> None:
-    """Delete the demo journals in `folder`, except the newest `KEPT_DEMOS` and any that have notes or are in use."""
+    """Delete old demo journals from `folder`.
+
+    The newest `KEPT_DEMOS` journals are kept. Journals that have notes or are in use are never deleted.
+    """
     with suppress(OSError):
         paths = sorted(folder.glob(f"{DEMO}*{SUFFIX}"), key=lambda path: path.stat().st_mtime, reverse=True)
         for path in paths[KEPT_DEMOS:]:

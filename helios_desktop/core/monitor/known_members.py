@@ -74,7 +74,7 @@ class KnownMembers:
         return found
 
     def _template_for(self, name: str) -> Address:
-        """Return a template address with the scheme and user that were used to reach the named member."""
+        """Choose the configured address that supplies the URL scheme and user for the cached member `name`."""
         addresses = self._config.addresses
         same_server = (address for address in addresses if name.startswith(f"{address.host_and_port}/"))
         template = next(chain(same_server, (address for address in addresses if not address.is_ssh), addresses))

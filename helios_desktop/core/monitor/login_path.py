@@ -11,10 +11,12 @@ from helios_desktop.core.monitor.monitor import Monitor
 
 
 def remember_login_path(monitor: Monitor, saved_clusters: SavedClusters) -> None:
-    """Add a listener to `monitor` that saves the URL path of a successful login, to try it first next time.
+    """Add a listener to `monitor` that saves the URL path of a successful login.
 
-    Call this once per monitor. Nothing is saved if the cluster is not in `saved_clusters`, or while its
-    gateways have different paths. A failure to write the file is ignored.
+    The saved path is tried first at the next login. Call this once per monitor.
+
+    Nothing is saved if the cluster is not in `saved_clusters`, or if its gateways use different paths. Errors while
+    saving are ignored.
     """
     saved_id = monitor.config.saved_id
     last_path = monitor.config.login_path

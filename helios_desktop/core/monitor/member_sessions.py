@@ -69,7 +69,10 @@ class SessionOwner(Protocol):
 
 
 class _Target(NamedTuple):
-    """The settings that a session was opened with. `endpoint` is None if the address was not approved."""
+    """The settings that a session was opened with.
+
+    `endpoint` is None if the user has not approved sending the stored secret to this address.
+    """
 
     address: Address
     node: str | None
@@ -171,7 +174,7 @@ class MemberSessions:
     # Retries
 
     def reconnect_to(self, node: str) -> None:
-        """Skip the backoff for all sessions to a node. Call this when another node reports that it is back."""
+        """Skip the backoff for all sessions to `node`. Call this when a peer reports that `node` is back."""
         for name, session in self.by_name.items():
             observer = self._owner.state.observers.get(name)
             if observer is not None and observer.node == node and observer.connection.phase is Phase.BACKOFF:
@@ -291,7 +294,10 @@ class MemberSessions:
                 self._session_ends[name].set_result(None)
 
     def _start_session(self, group: asyncio.TaskGroup, name: str, address: Address, node: str | None) -> None:
-        """Start a session that is restarted after a delay if it raises an exception or exceeds its rate limit."""
+        """Start a supervised session as a task in `group`.
+
+        If the session raises an exception or exceeds its rate limit, a new session takes over after a delay.
+        """
         session = self._open_session(name, address, node)
         self.by_name[name] = session
 
@@ -374,8 +380,9 @@ class MemberSessions:
     def _may_start_session(self, name: str) -> bool:
         """Return whether a session may be started for a discovered member.
 
-        Both the total number of sessions and the rate of new sessions are limited, and this call counts against the
-        rate limit. If the result is False, the caller may try again later.
+        Both the total number of sessions and the rate of new sessions are limited. This call counts against the rate
+        limit. If a limit is reached, the caller can try again later. An unsafe name (see `safe_name`) is always
+        rejected.
         """
         if len(self.by_name) >= len(self._owner.config.addresses) + MAX_DISCOVERED_SESSIONS:
             if not self._has_too_many_members:
@@ -436,7 +443,11 @@ class MemberSessions:
                 self._start_session(self._group, address.name, address, node)
 
     def _node_of(self, name: str) -> str | None:
-        """Return the member for which a session was opened, or else the member that has responded to it."""
+        """Return the member that the session `name` monitors, or None if unknown.
+
+        A session opened by discovery belongs to the discovered member. For other sessions, the member is identified
+        from the server's responses.
+        """
         if node := self._discovered.get(name):
             return node
         observer = self._owner.state.observers.get(name)
@@ -445,7 +456,7 @@ class MemberSessions:
     def _has_moved(self, name: str, address: Address | None) -> bool:
         """Return whether the discovered member behind the session `name` appears to have moved to `address`.
 
-        This is the case if the old address is down or now serves another member, and `address` has not been tried yet.
+        The old address must be down or serving another member. In addition, `address` must not have been tried yet.
         """
         observer = self._owner.state.observers.get(name)
         if observer is None or name not in self._discovered:
@@ -457,8 +468,8 @@ class MemberSessions:
     def try_cached_members(self, known: KnownMembers, observations: Sequence[Observation]) -> None:
         """Fall back to the cached member addresses if all configured addresses are down. Happens at most once.
 
-        The cache is not used while a configured address responds, because that address may now belong to a different
-        cluster than the cached members.
+        The cache is not used while a configured address responds, because that address might now serve a different
+        cluster, to which the cached members do not belong.
 
         Args:
             known: The remembered members.

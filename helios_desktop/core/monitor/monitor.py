@@ -188,7 +188,7 @@ class Monitor:
         self._history_fetcher = fetch_history
         self._history_task: asyncio.Task[None] | None = None
         self._unfetched_ns = 0
-        """Time of the gateway's checkpoint if the history before it has yet to be fetched, otherwise 0."""
+        """Time of the gateway checkpoint whose earlier history still has to be fetched. 0 if no fetch is pending."""
 
         self._listeners: list[Listener] = []
         self._jump_listeners: list[Callable[[], None]] = []
@@ -228,7 +228,7 @@ class Monitor:
 
     @property
     def knows_members(self) -> bool:
-        """Whether any members previously discovered through the configured addresses are cached.
+        """Whether the cache contains members that were discovered through the configured addresses.
 
         If so, the addresses have worked before, and a failed connection suggests an outage instead of a typo.
         """
@@ -242,7 +242,7 @@ class Monitor:
         """Apply and record the demo's seed history (`config.seed_history`), if there is any.
 
         Yields to the event loop between batches. Listeners are not called, so the history triggers no alerts. `run`
-        does this automatically; call it earlier only if the state is needed before connecting.
+        calls this method automatically. Call it yourself only if the state is needed before connecting.
         """
         if self.config.seed_history is not None:
             await self._apply_seed_observations(self.config.seed_history.catch_up())
@@ -250,8 +250,8 @@ class Monitor:
     async def _finish_seed_history(self, seed_history: SeedHistory) -> None:
         """Extend the demo's history until the event loop is responsive, then switch to real time.
 
-        On a slow machine, the GUI's first frames block the loop for many seconds. In real time, that would be
-        recorded as a gap.
+        On a slow machine, the GUI's first frames block the loop for many seconds. If the demo were already running in
+        real time, this stall would be recorded as a data gap.
         """
         is_stalled = True
         while is_stalled:
@@ -359,7 +359,10 @@ class Monitor:
 
     @property
     def can_reconfigure(self) -> bool:
-        """Whether this monitor is running, and connects directly to one Helios gateway per address."""
+        """Whether this monitor supports `reconfigure`.
+
+        The monitor must be running, and must connect directly to one Helios gateway per configured address.
+        """
         if self._group is None or self.is_relayed or _connects_to_members(self.config):
             return False
         return self._sessions.by_name.keys() == {address.name for address in self.config.addresses}
@@ -367,10 +370,11 @@ class Monitor:
     def reconfigure(self, config: ClusterConfig) -> bool:
         """Apply new connection settings, and replace only the affected sessions. Open incidents continue.
 
+        The settings are rejected if `can_reconfigure` is False. They are also rejected if `config` drops every server
+        that has reported a member list, because the new addresses could then belong to a different cluster.
+
         Returns:
-            Whether the settings were applied. If not, the caller must create a new monitor. That is necessary if
-            `can_reconfigure` is False, or if `config` drops every server that has reported a member list, because the
-            new addresses could then belong to a different cluster.
+            Whether the settings were applied. If not, the caller must create a new monitor.
         """
         old_names = {address.name for address in self.config.addresses}
         new_names = {address.name for address in config.addresses}
@@ -453,7 +457,11 @@ class Monitor:
         self.feed.on_observation(connection_observation(name, 0, self.now_ns(), change))
 
     def fail(self, error: Exception) -> None:
-        """Make `run` fail with an error that affects more than one session. Raise it here if `run` is not running."""
+        """Stop the monitor by making `run()` fail with `error`.
+
+        Use this for errors that affect more than one session. If the monitor is not running, this call raises the error
+        instead.
+        """
         if self._group is None:
             raise error
         # The group shuts down after the first error and accepts no further tasks.
@@ -538,8 +546,8 @@ class Monitor:
     def fetch_missing_history(self) -> None:
         """Start a background download of the gateway's history from before the last `continue_from`.
 
-        The download cannot start until the run created by `continue_from` has been written to the journal, so call this
-        repeatedly. At most one download is started per run.
+        This does nothing until the run created by `continue_from` has been written to the journal, so keep calling it.
+        At most one download is started per run.
         """
         if not self._unfetched_ns:
             return
@@ -609,7 +617,8 @@ class Monitor:
     async def flush_recording(self) -> None:
         """Wait, without a timeout, until all observations so far are in the journal.
 
-        If there is no journal, or it cannot be written, this returns early without raising. Check `recording`.
+        If there is no journal, or it cannot be written, this returns early without raising. Check `recording`
+        afterwards to detect these cases.
         """
         if self._journal is not None:
             await self._journal.appender.flush()

@@ -15,7 +15,7 @@ PUSH_TIMEOUT_NS: Final = 30 * NS
 
 
 def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: EpochNs) -> frozenset[type[Body]]:
-    """Return the message types to poll from a gateway, because they are subscribed to but not pushed.
+    """Return the subscribed message types that must be polled because the gateway does not push them.
 
     Polling is needed for the Go gateway, which pushes only two kinds of changes (wire.md §3). That gateway is
     recognised by its status messages.
@@ -53,7 +53,10 @@ def histograms_of(observer: ObserverState) -> tuple[str, ...]:
 
 
 def _lost_ns(state: ClusterState) -> int:
-    """Return the time of the last leader change or loss of the leader's gateway, or 0 if there was no leader yet."""
+    """Return the time at which the leader last changed or was lost.
+
+    Losing the connection to the leader's gateway also counts. The result is 0 if no leader has been seen yet.
+    """
     if not state.leaderships:
         return 0
 

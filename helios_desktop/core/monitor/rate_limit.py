@@ -34,10 +34,10 @@ class FixedWindowLimiter:
         self._spent = 0
 
     def spend(self, amount: int, now_ns: int) -> bool:
-        """Add an amount to the current minute's total, even beyond the limit. Return False if it is now exceeded.
+        """Add `amount` to the current window's total, and return whether the total is still within the limit.
 
         Args:
-            amount: The amount consumed, in the unit of `per_minute`.
+            amount: The amount consumed, in the unit of `per_minute`. It is counted even if it exceeds the limit.
             now_ns: The current time on a monotonic clock, such as `make_clock`. A new window starts if the
                 current window is at least a minute old.
         """

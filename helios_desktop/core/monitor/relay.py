@@ -28,7 +28,7 @@ PROTOCOL: Final = f"helios-observations-{FOLD_VERSION}"
 OFFERED_PROTOCOLS: Final = (PROTOCOL, "helios-observations-35")
 """WebSocket subprotocols that the client offers.
 
-The second entry is for 0.1.0 gateways, which accept only their own version and would otherwise fall back to sending a
+The second entry is the only subprotocol that 0.1.0 gateways accept. Without it, they would fall back to sending a
 single node's messages.
 """
 _ANY_PROTOCOL: Final = re.compile(r"helios-observations-([0-9]{1,9})")

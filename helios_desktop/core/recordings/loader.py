@@ -62,11 +62,10 @@ _WITHOUT_PROGRESS: Final[RunJob] = partial(run_with_progress, progress=lambda _d
 class RecordingLoader:
     """Read-only loader for recordings.
 
-    If a recording is damaged, or `open` is called with `reanalyzes`, a copy is rebuilt from the recording's
-    observations and opened instead.
+    To repair or reanalyze a recording, the loader rebuilds a copy from the recorded observations and opens that copy.
 
     Args:
-        folder: A temporary folder for such copies. The caller deletes it.
+        folder: A temporary folder for the rebuilt copies. The caller deletes it.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -137,7 +136,10 @@ class RecordingLoader:
 
 
 def version_notice(reader: JournalReader) -> str:
-    """Return a user-facing notice if any run was recorded with a different `FOLD_VERSION`, or "" otherwise."""
+    """Return a user-facing notice if any run was recorded by an older or newer reducer version.
+
+    The result is "" if all runs have the current `FOLD_VERSION`.
+    """
     others = {run.fold for run in reader.runs()} - {FOLD_VERSION}
     if not others:
         return ""

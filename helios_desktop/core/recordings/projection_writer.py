@@ -74,7 +74,9 @@ class ProjectionWriter:
         history_since_ns: EpochNs | None,
         about: Mapping[str, str],
     ) -> None:
-        """Start a new run with a different state, after a clock change or after a gateway has sent its own state.
+        """Start a new run in the journal, beginning with a checkpoint of `projection`.
+
+        Call this when the state is replaced, either after a clock change or by a gateway's checkpoint.
 
         Args:
             projection: The projection to record from now on.

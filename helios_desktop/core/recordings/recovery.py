@@ -22,7 +22,7 @@ _log = logging.getLogger(__name__)
 
 
 def checkpoint_crashed_run(path: Path) -> None:
-    """Add a final checkpoint to a journal's last run if it crashed. This call blocks.
+    """Add a final checkpoint to a journal's last run if the recording process crashed. This call blocks.
 
     The checkpoint is only an optimisation, so a journal that is missing, in use or damaged is left alone.
     """

@@ -67,7 +67,7 @@ def slice_start(reader: JournalReader, time_slice: TimeSlice, on_progress: OnPro
     Args:
         reader: The open recording.
         time_slice: A slice of that recording.
-        on_progress: Called periodically, and may raise an exception to cancel. Its argument is always 0.
+        on_progress: Only used for cancellation. It is called periodically with a count of 0, and can raise to cancel.
     """
     run = time_slice.run
     before = time_slice.first_seq - 1
@@ -92,15 +92,17 @@ def start_checkpoints(
 ) -> tuple[CheckpointRow, ...]:
     """Return the checkpoints needed to copy a slice that starts mid-run.
 
+    If no checkpoint is stored just before the slice, one is computed. The computed checkpoint contains some of the same
+    graph samples as the next stored checkpoint.
+
     Args:
         reader: The open recording.
         time_slice: A slice of that recording.
-        on_progress: Called periodically, and may raise an exception to cancel. Its argument is always 0.
+        on_progress: Only used for cancellation. It is called periodically with a count of 0, and can raise to cancel.
 
     Returns:
-        One or two checkpoints. The first has the state just before the slice. If it had to be computed, its graph
-        samples overlap with those of the next stored checkpoint. If that checkpoint is inside the slice, it is returned
-        too, without the duplicate samples.
+        One or two checkpoints. The first has the state just before the slice. The second is the next stored checkpoint
+        with the duplicate samples removed. It is included only if it lies inside the slice and the first was computed.
     """
     run = time_slice.run
     previous_seq = time_slice.first_seq - 1
@@ -131,10 +133,13 @@ def start_checkpoints(
 
 
 def _continue_series(projection: ClusterProjection, earlier: bytes, following: CheckpointRow | None) -> Versions:
-    """Prepare the projection to recompute the samples between two checkpoints, and return its series versions.
+    """Prepare the projection to recompute the graph samples between two checkpoints.
 
     Replaying observations is not enough to reproduce the samples. The series' previous values are restored from the
-    encoded samples in `earlier`, and the metrics that the user chose to graph are read from `following`.
+    encoded samples in `earlier`. The metrics that the user chose to graph are read from `following`.
+
+    Returns:
+        The series versions. Pass them to `new_samples` after the replay to get only the recomputed samples.
     """
     with suppress(SamplesError):
         projection.series = restore_series([earlier] if earlier else ())

@@ -133,7 +133,7 @@ RunKey = tuple[int, str]
 
 
 def insert(source: Path, journal: Path, gap_since_ns: EpochNs, newer: RunKey | None) -> RunKey | None:
-    """Insert a part of a gateway's recording at the end of a gap in a journal. Insert the newest part first.
+    """Backfill the end of a journal gap with part of a gateway's recording. Pass the parts newest first.
 
     Args:
         source: The downloaded part.
@@ -215,7 +215,7 @@ def copy_part_of(reader: JournalReader, time_slice: TimeSlice, on_progress: OnPr
     Args:
         reader: The open recording.
         time_slice: A slice of that recording.
-        on_progress: Called periodically, and may raise an exception to cancel. Its argument is always 0.
+        on_progress: Only used for cancellation. It is called periodically with a count of 0, and can raise to cancel.
 
     Raises:
         RecordingError: The recording is damaged.
@@ -249,7 +249,10 @@ def _place_after(reader: JournalReader, earlier: CopyPart, part: CopyPart) -> Co
 
 
 def _is_same_run(last: TimeSlice, time_slice: TimeSlice) -> bool:
-    """Return whether two slices have the same run and reducer version, so that replay can continue across them."""
+    """Return whether two slices belong to the same run and have the same reducer version.
+
+    If they do, replay can continue from one slice into the next.
+    """
     return _run_key(last) == _run_key(time_slice) and last.run.fold == time_slice.run.fold
 
 
@@ -273,8 +276,8 @@ def _last_samples(reader: JournalReader, part: CopyPart) -> tuple[int, bytes]:
 def _join(reader: JournalReader, part: CopyPart, later: bytes) -> tuple[Sequence[CheckpointRow], bytes]:
     """Redistribute graph samples when a backfilled part is inserted before an existing run.
 
-    A sample must be stored in the first checkpoint after it. The run's first checkpoint may contain older samples that
-    now belong in the part's checkpoints.
+    Each sample belongs in the first checkpoint taken after the sample's time. The run's first checkpoint might contain
+    older samples that now belong in the part's checkpoints.
 
     Args:
         reader: The recording that contains `part`.
@@ -305,7 +308,11 @@ def _without_known_samples(states: Sequence[CheckpointRow], until_ns: int, known
 
 
 def reanalyze(source: Path, target: Path, now_ns: EpochNs, progress: Callable[[float], None]) -> Manifest:
-    """Call `rebuild`, but raise `RecordingError` if that would drop incidents that were imported from logs."""
+    """Regenerate a recording's events with `rebuild`, and return the new manifest.
+
+    Raises `RecordingError` if part of the recording was imported from logs, because rebuilding would drop that part's
+    incidents.
+    """
     with open_reader(source) as reader, reading(source):
         has_logs = any(observation.kind is Kind.LOG for _seq, observation in reader.observations())
     if has_logs:

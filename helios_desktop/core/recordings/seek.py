@@ -70,7 +70,10 @@ class ReplayPosition:
 
 
 class ReplayStep(Struct, frozen=True, gc=False):
-    """An observation to replay, with the recorded events that override the reducer's output, if any."""
+    """An observation to replay.
+
+    If `events` is not None, these recorded events are used instead of the events that the reducer generates.
+    """
 
     observation: Observation
     events: StoredEvents
@@ -179,7 +182,7 @@ def _replay(state: ClusterState, steps: Iterable[ReplayStep]) -> ClusterState:
 def all_roles(
     reader: JournalReader, run: RunRow, first_ns: EpochNs, end: ClusterState
 ) -> Mapping[str, tuple[RoleSpan, ...]]:
-    """Return the role history of each node, extended backwards from the run's checkpoints.
+    """Return each node's role history, combining the spans in `end` with older spans from the run's checkpoints.
 
     A single state is not enough, because it keeps only the last `MAX_ROLE_SPANS` spans per node. A partitioned node
     adds a span with every election that it starts, and can reach that limit in an hour.

@@ -70,8 +70,12 @@ def parse_instant(text: str) -> Instant:
     """Parse a user-entered time into an `Instant` that can be passed to `resolve`.
 
     Returns:
-        An `EpochNs` for `2024-01-15T10:30:00Z`, a `TimeOfDay` for `10:30` or `10:30:15`, and a `BeforeEnd` for `-30m`
-        or `30m`. A `DateAndTime` is returned for `2024-01-15` or `2024-01-15 10:30:00` (the format used in exports).
+        A value whose type depends on the format:
+
+        - `EpochNs` for `2024-01-15T10:30:00Z`.
+        - `DateAndTime` for `2024-01-15` or `2024-01-15 10:30:00` (the format used in exports).
+        - `TimeOfDay` for `10:30` or `10:30:15`.
+        - `BeforeEnd` for `-30m` or `30m`.
 
     Raises:
         TimeParseError: The text is not a valid time in any of these forms.
@@ -106,8 +110,8 @@ def resolve(instant: Instant, first_ns: EpochNs, last_ns: EpochNs, zone: tzinfo 
         zone: The time zone for a time of day, or None for local time.
 
     Raises:
-        TimeParseError: The recording contains the time of day more than once, or spans several dates without containing
-            it. Also raised if a date and time is ambiguous in the time zone.
+        TimeParseError: A time of day occurs more than once in the recording, or is outside a recording that crosses
+            midnight. Also raised if a date and time is ambiguous in the time zone.
     """
     match instant:
         case BeforeEnd(span_ns):

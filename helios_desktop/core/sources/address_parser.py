@@ -32,11 +32,14 @@ class LinkError(ValueError):
 
 
 def parse_address(text: str) -> Address:
-    """Parse `http://host`, `wss://host:8443/prefix`, `host:8080`, `[::1]:8080`, `::1` or `[fe80::1%eth0]:8080`.
+    """Parse a single server address.
 
-    The scheme defaults to http for loopback addresses and to https otherwise. Surrounding quotes and known API paths
-    are stripped. Plugin sources are detected by scheme or by port (`Source.ports`), so a Helios gateway that listens on
-    a plugin's port needs an explicit `ws://` or `wss://`.
+    Accepted forms include `http://host`, `wss://host:8443/prefix`, `host:8080`, `[::1]:8080`, `::1` and
+    `[fe80::1%eth0]:8080`. The scheme defaults to http for loopback addresses and to https otherwise. Surrounding quotes
+    and known API paths are stripped.
+
+    Plugin sources are detected by scheme or by port (`Source.ports`). A Helios gateway that listens on a plugin's port
+    therefore needs an explicit `ws://` or `wss://`.
 
     Raises:
         AddressError: The address is invalid or contains credentials. A username is only allowed in `ssh://user@host`.

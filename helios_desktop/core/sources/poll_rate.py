@@ -8,7 +8,7 @@ from helios_desktop.core.model.observation import MAX_SLOWDOWN
 from helios_protocol.timestamps import NS
 
 STABLE_LEVELS: Final = math.log2(MAX_SLOWDOWN)
-"""The `Throttle.level` above which clusters with an open incident are slowed too."""
+"""Highest `Throttle.level` that slows only stable clusters (clusters without an open incident)."""
 MAX_LEVEL: Final = 2 * STABLE_LEVELS
 _START_INTERVAL_S: Final = 0.05
 """Interval between monitor starts, roughly the time needed for one cluster's TLS handshakes."""
@@ -21,12 +21,14 @@ two more at the faster rate.
 
 
 class Throttle:
-    """Shared throttle that slows polling on an overloaded event loop, starting with clusters without open incidents.
+    """Shared throttle that slows polling when the event loop is overloaded.
+
+    Clusters without an open incident are slowed first.
 
     Attributes:
         level: Throttling strength, from 0 (off) to `MAX_LEVEL`. Each whole step up to `STABLE_LEVELS` doubles the
-            polling period of clusters without an open incident. Higher steps do the same for the other clusters. A
-            fraction applies to that share of the clusters: at 0.25, a quarter are polled half as often.
+            polling period of clusters without an open incident. Higher steps do the same for clusters with an incident.
+            A fractional step slows only some clusters: at 0.25, a quarter are polled half as often.
     """
 
     def __init__(self) -> None:
@@ -45,7 +47,7 @@ class Throttle:
 
 
 class PollRate:
-    """Polling rate shared by a cluster's sessions, which `follow` reduces under overload.
+    """Polling rate shared by a cluster's sessions. Call `follow` to adapt the rate to the load.
 
     Args:
         min_slowdown: Minimum `slowdown`, used when there is no overload. 1 is the normal rate.

@@ -35,8 +35,9 @@ class ParseResult(Struct, Generic[M], frozen=True, gc=False):
         lost: Number of messages lost before this one. None means no gap; 0 means a gap of unknown size.
         missed_statuses: Number of expected statuses missing before this one.
         topics: The subscription sent by the client, or None if unchanged.
-        may_resume: Whether the server may resume the previous stream. Its first message will confirm this.
-        is_resumed: Whether the stream was resumed. Only set for that first message, otherwise None.
+        may_resume: Whether the server might resume the previous stream. The connection's first message shows whether it
+            did.
+        is_resumed: Whether the stream was resumed. Only set for the first message after `may_resume`, otherwise None.
         is_raft_disabled: Whether the response reports that Raft is disabled on the node.
         ended_simulation: Whether the server has restarted and is now simulating a different cluster.
     """
@@ -67,8 +68,8 @@ class Reader(Generic[M]):
 
     Attributes:
         memory: Type of the per-observer parser state: a frozen struct without required arguments. The state is stored
-            in checkpoints. Its timestamp fields must be annotated as such, so that `monitor/clock.py` can adjust them
-            after a clock change.
+            in checkpoints. Its timestamp fields must be annotated as `EpochNs`, so that `monitor/clock.py` can adjust
+            them after a clock change.
         capabilities: Default server capabilities, used until a `ParseResult` overrides them.
         read: Parse function. Takes the state, the report, any observation except a tick, and the states of the source's
             other observers. Must not raise on any input.

@@ -65,7 +65,7 @@ class SessionOptions:
         cluster: Key shared by a cluster's sessions, used to serialize logins with a new password.
         on_members: Called periodically with each member's address, if the addresses are reachable from this machine.
         earlier: The member previously seen at this address. If a different server responds, the session is rejected
-            without sending a password or recording its data.
+            and no password is sent. That server's data is not recorded.
         may_try: Rate limiter for member discovery. Call it before probing an address from a member list, and skip the
             probe if it returns False.
         relay_protocols: WebSocket subprotocols of gateways that relay their own observations.
@@ -143,7 +143,10 @@ class GatewaySession(SourceSession, Protocol):
 
 @dataclass(frozen=True)
 class DataPosition:
-    """A server's latest data revision, and its Raft indices just after that revision (0 if not reported)."""
+    """A server's latest data revision, with its Raft commit and applied indices just after that revision.
+
+    An index is 0 if the server does not report it.
+    """
 
     revision: int
     commit_index: int
@@ -155,7 +158,7 @@ class ComparingSession(SourceSession, Protocol):
     """A session with a server that can compute a hash of its data, so that members can be compared."""
 
     async def read_position(self) -> DataPosition:
-        """Request the server's latest revision and Raft indices. Raises `CallError`."""
+        """Request the server's latest revision and Raft indices. Raises `CallError` if the request fails."""
 
     async def read_data_hash(self, revision: int, comparison: int) -> None:
         """Request a hash of the server's data, which arrives as an observation with a `DataHash`.
@@ -200,10 +203,11 @@ class LocalAccess:
 
 @dataclass(frozen=True, kw_only=True)
 class Source:
-    """A supported server type. Except for Helios, its name is also its URL scheme, with an "s" appended for TLS.
+    """A supported server type, such as Helios or etcd.
 
     Attributes:
-        name: Identifies the source in recordings, so it must never change.
+        name: Identifies the source in recordings, so it must never change. For sources other than Helios, the name is
+            also the URL scheme, with an "s" appended for TLS.
         reader: Translates the source's observations into member reports.
         open_session: Creates a session without connecting.
         why_unsupported: Returns a failure if this installation cannot connect to an address, or None otherwise.

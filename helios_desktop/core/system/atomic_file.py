@@ -57,7 +57,10 @@ class AtomicFile:
         self.file.write(text.encode("utf-8", "backslashreplace"))
 
     def sync(self) -> None:
-        """Flush the file to disk, copy the target's permissions and close it, leaving only the rename to `commit`."""
+        """Flush the temporary file to disk and close it. Call this before `commit`.
+
+        If the target already exists, its permissions are copied to the temporary file.
+        """
         self.file.flush()
         os.fsync(self.file.fileno())
         keep_permissions(self._path, self.file.fileno())
@@ -122,7 +125,10 @@ def write_error(path: Path, error: OSError) -> ExportError:
 
 
 def _resolve_target(path: Path) -> Path:
-    """Return the file to replace, resolving symlinks so that they are preserved. Raises `OSError`."""
+    """Return the file to replace. For a symlink this is its target, so the link itself is preserved.
+
+    Raises `OSError` if `path` is a folder, a device or a pipe, or if a writer has locked it.
+    """
     # Check before links are resolved: the pipe behind /dev/stdout has no path that could be checked.
     if path.is_dir():
         raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR))

@@ -26,7 +26,10 @@ class Command(click.Command):
     """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Parse the arguments and return any leftovers. Raises `click.UsageError` and `OutputError`."""
+        """Parse the arguments and return any leftovers.
+
+        Raises `click.UsageError` for invalid arguments, and `OutputError` if the help cannot be written.
+        """
         if not ctx.resilient_parsing:
             check_option_values(self, args)
         with collected_output():
@@ -89,7 +92,7 @@ def check_option_values(command: click.Command, args: Sequence[str]) -> None:
 
 @contextmanager
 def collected_output() -> Iterator[None]:
-    """Buffer standard output and write it when the block exits. Raises `OutputError`."""
+    """Buffer standard output and write it when the block exits. Raises `OutputError` if writing fails."""
     printed = io.StringIO()
     try:
         with redirect_stdout(printed):
@@ -100,7 +103,10 @@ def collected_output() -> Iterator[None]:
 
 
 def write_output(stream: TextIO, text: str) -> bool:
-    """Write and flush the text. Return False if the stream is a closed pipe. Raises `OutputError`."""
+    """Write and flush the text, and return True on success.
+
+    Returns False if the stream is a closed pipe. Any other write error raises `OutputError`.
+    """
     if not is_utf_8(stream):
         text = plain_numbers(text).replace("µs", "us")
     encoding = stream.encoding or "utf-8"

@@ -10,7 +10,7 @@ from typing import Any
 def isolate_lookups(loop: asyncio.AbstractEventLoop) -> None:
     """Replace the loop's `getaddrinfo` so that a hung DNS lookup cannot block other lookups or shutdown.
 
-    Call it once per loop, before any connection is made. It also applies to aiohttp.
+    Call this once per loop, before any connection is made. aiohttp's lookups then use the replacement too.
     """
     # WORKAROUND(uvloop 0.24, Python 3.11): lookups share a few threads, cannot be cancelled, and delay the exit.
     # Remove this module when both loops can abandon a lookup.

@@ -9,7 +9,11 @@ from helios_system.root_safety import ignore_untrusted_folders
 
 
 def prepare_environment() -> None:
-    """Ensure a usable, safe home directory, and keep numpy from starting a thread pool."""
+    """Adjust the environment variables at startup.
+
+    Repairs a missing or relative HOME, ignores untrusted folders (see `ignore_untrusted_folders`), and keeps numpy from
+    starting a thread pool.
+    """
     # We never multiply matrices, and starting numpy's BLAS thread for each core slows down startup.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     if not IS_WINDOWS and not os.environ.get("HOME", "").startswith("/"):
@@ -18,7 +22,10 @@ def prepare_environment() -> None:
 
 
 def _home() -> str:
-    """Return the home directory of a user who has no usable HOME, as in some containers."""
+    """Unset HOME, and look up the home directory in the password database.
+
+    Returns "/nonexistent" if the user has no entry, as in some containers.
+    """
     os.environ.pop("HOME", None)
     try:
         return str(Path.home())

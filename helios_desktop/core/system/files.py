@@ -103,10 +103,10 @@ class WriterLock:
         self._inode: tuple[int, int] | None = None
 
     def acquire(self) -> bool:
-        """Acquire the lock without blocking, creating its folder if necessary. Succeeds if already held.
+        """Acquire the lock without blocking, creating its folder if necessary.
 
         Returns:
-            False if another writer holds the lock.
+            True if this instance acquired or already held the lock. False if another writer holds it.
 
         Raises:
             OSError: The folder or the lock file cannot be created.

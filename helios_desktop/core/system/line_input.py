@@ -60,8 +60,8 @@ else:
     def _line_input(descriptor: int) -> Iterator[None]:
         """Temporarily put the terminal in canonical mode with echo disabled.
 
-        Pending input is discarded on entry, because it predates the prompt, and on exit, so that the shell never
-        receives part of a password.
+        Pending input is discarded on entry, because it predates the prompt. It is discarded again on exit, so that the
+        shell never receives part of a password.
         """
         before = termios.tcgetattr(descriptor)
         modes = termios.tcgetattr(descriptor)

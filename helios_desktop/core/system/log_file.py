@@ -103,7 +103,10 @@ class _SharedFileHandler(WatchedFileHandler):
 
 
 class _LineFormatter(logging.Formatter):
-    """Formatter that writes one line per record, followed by any exception's type and stack, but not its message."""
+    """Formatter that writes one line per record.
+
+    If the record has an exception, its type and stack follow on indented lines. The exception's message is omitted.
+    """
 
     def format(self, record: logging.LogRecord) -> str:
         """Format the record without a trailing newline."""

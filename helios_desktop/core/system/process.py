@@ -33,7 +33,8 @@ def restore_library_path(environment: MutableMapping[str, str]) -> None:
 
     This process is not affected: the dynamic linker already read the variable at startup.
 
-    Call it once, and only in a PyInstaller build: otherwise it deletes the user's own `LD_LIBRARY_PATH`.
+    Call this function once, and only in a PyInstaller build. Any other call would delete the user's own
+    `LD_LIBRARY_PATH`.
 
     Args:
         environment: The variables to change in place, usually `os.environ`.

@@ -1,6 +1,6 @@
 """Check for the display and system libraries that Qt needs on Linux, and suggest an install command.
 
-`make` imports this file before it has installed anything, so it uses only the standard library.
+This module uses only the standard library, because `make` imports it before any dependencies are installed.
 """
 
 import ctypes
@@ -114,7 +114,9 @@ def package_here(names: tuple[str, str, str]) -> str:
 
 
 def install_command(packages: Iterable[str], *, prefix: str = "sudo ") -> str:
-    """Return the shell command that installs packages. An unknown system gets Debian's command, with a comment.
+    """Return the shell command that installs `packages`.
+
+    If no known package manager is found, returns the apt-get command followed by "# on Debian or Ubuntu".
 
     Args:
         packages: Package names from `package_here`. Duplicates are removed.

@@ -41,10 +41,10 @@ class _StandardError(io.FileIO):
 
 
 def prepare_streams() -> None:
-    """Prepare `sys.stdout` and `sys.stderr`. Call it once, before anything is printed.
+    """Prepare `sys.stdout` and `sys.stderr`. Call this once, before anything is printed.
 
-    A missing stream is replaced by the null device, `adapt_windows_streams` is applied, and errors in writing to stderr
-    are ignored from then on (except on a Windows console).
+    Replaces a missing stream with the null device, and calls `adapt_windows_streams`. Afterwards, stderr ignores write
+    errors unless it is a Windows console.
     """
     # A shell can start the process with closed streams (`>&-`).
     for name in ("stdout", "stderr"):
@@ -88,9 +88,10 @@ def _is_terminal(stream: TextIO | None) -> bool:
 
 
 def is_in_background(descriptor: int) -> bool:
-    """Return whether this process is a background job of a terminal, so that reading from it would stop the process.
+    """Return whether this process is a background job of the terminal at `descriptor`.
 
-    `descriptor` is the terminal's file descriptor. The result is False if it is not a terminal, and on Windows.
+    A background job is suspended if it reads from its terminal. Returns False on Windows, or if the file descriptor is
+    not the controlling terminal.
     """
     try:
         return sys.platform != "win32" and os.tcgetpgrp(descriptor) != os.getpgrp()

@@ -24,9 +24,10 @@ The limit prevents a deadlock if the loop is itself waiting for a resource that 
 """
 
 is_cancelled: Final[ContextVar[IsCancelled]] = ContextVar("is_cancelled", default=lambda: False)
-"""Context variable with the function that an `in_thread` job calls to check whether it has been cancelled.
+"""Cancellation check for the current `in_thread` job.
 
-Database reads check it too, so a cancelled job that reads a recording gets `sqlite3.OperationalError`.
+`is_cancelled.get()()` returns True once the job is cancelled. Database reads run this check too, so a cancelled job
+that reads a recording gets `sqlite3.OperationalError`.
 """
 
 

@@ -8,7 +8,7 @@ def reload_time_zone() -> tuple[int, int, tuple[str, str]]:
     """Reload the system time zone, which the C library caches. Has no effect on Windows.
 
     Returns:
-        The offsets of standard time and of daylight saving time, in seconds west of UTC, and the names of both.
+        `(standard_offset, dst_offset, (standard_name, dst_name))`. Offsets are in seconds west of UTC.
     """
     if sys.platform != "win32":  # `tzset` is not available on Windows
         time.tzset()

@@ -77,7 +77,7 @@ def _frames(trace: TracebackType | None) -> list[str]:
 
 
 def _short_file_name(path: str) -> str:
-    """Return the path of a source file relative to `sys.path`, because the prefix may contain the username."""
+    """Return a source file's path relative to `sys.path`, since the absolute path could reveal the username."""
     for root in sorted(filter(None, sys.path), key=len, reverse=True):
         if Path(path).is_relative_to(root):
             return Path(path).relative_to(root).as_posix()

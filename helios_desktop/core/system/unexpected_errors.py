@@ -18,7 +18,8 @@ _log = logging.getLogger(__name__)
 class ErrorReporter:
     """Handler that logs unexpected exceptions and notifies the user, once per distinct error.
 
-    Enter `installed` to report uncaught exceptions, and set `handle_loop_error` as the event loop's exception handler.
+    Use the `installed` context manager to report uncaught exceptions, and set `handle_loop_error` as the event loop's
+    exception handler.
 
     Args:
         notify: Shows a message to the user. It is called in the thread that reports the error.

@@ -325,7 +325,8 @@ class DerivedRowBuilder:
         """Yield the "Monitoring started" or "Recording started" row.
 
         If the cluster already had a leader, and reported it right after the start, the start row names that leader. The
-        leader change row is then redundant, so it is yielded with its kind changed to `RowKind.STEPS`.
+        leader change row is then redundant, so it is yielded as a minor event (`RowKind.STEPS`), which is hidden by
+        default.
         """
         if (at_ns := self.first_ns) is None:
             return
@@ -394,7 +395,7 @@ class DerivedRowBuilder:
                 yield self._mark_if_interrupted(_with_end(row, until_ns))
 
     def _mark_if_interrupted(self, row: Row) -> Row:
-        """Mark the row's end as unknown if it coincides with the end of a monitoring run."""
+        """Return the row, with its end marked as unknown if monitoring stopped at that same time."""
         return _without_end(row) if row.end_ns in self._run_ends_ns else row
 
 
@@ -432,9 +433,10 @@ def _election_row(attempts: Sequence[tuple[Row, TermChange]]) -> Row:
 
 
 def _repeated_wins(wins: Iterable[Row]) -> set[str]:
-    """Return the keys of election wins with the same node and term as the preceding win, regardless of time.
+    """Return the row keys of duplicate election wins.
 
-    Only consecutive wins are compared, because terms restart when a cluster loses its data.
+    A win is a duplicate if it has the same node and term as the preceding win, however far apart they are. Only
+    consecutive wins are compared, because terms restart when a cluster loses its data.
     """
     pairs = pairwise(sorted(wins, key=attrgetter("position")))
     return {row.key for before, row in pairs if before.nodes == row.nodes and before.term in (None, row.term)}
@@ -469,7 +471,7 @@ def _latency_spike_rows(
 ) -> Iterator[tuple[str, Row]]:
     """Yield a `(key, row)` pair for each latency spike that no fault explains.
 
-    `row` spans the whole spike. `key` identifies the row that it replaces, which only marks the spike's peak.
+    `key` identifies the existing row for the spike's peak. `row` is its replacement, and spans the whole spike.
     """
     peaks: dict[object, Row] = {}
     latest: dict[object, LatencyRise] = {}

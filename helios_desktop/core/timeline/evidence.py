@@ -44,7 +44,7 @@ class EvidenceLine(NamedTuple):
 
 
 class _Candidate(NamedTuple):
-    """An evidence line that may be shown, with its time.
+    """A timestamped candidate for an incident's evidence list.
 
     `addition` is a sentence that names other affected members. It is stored separately, so that it is still shown if
     `line.more` is dropped as a duplicate.

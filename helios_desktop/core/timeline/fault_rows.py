@@ -39,7 +39,7 @@ def rows_of_incident(record: IncidentRow) -> Iterator[Row]:
 
 
 def _fault_remarks(fault: Fault, incident: Incident, writes: str) -> str:
-    """Return the text that follows the subject of a fault row. May be empty."""
+    """Return the remarks that follow a fault row's headline, such as "It may have begun earlier.", or ""."""
     is_cut_off = fault.until_ns is not None and not fault.is_end_seen and _has_end(fault)
     if is_cut_off:
         remarks = END_UNKNOWN
@@ -115,7 +115,10 @@ def _is_loss(fault: Fault, incident: Incident, until_ns: int) -> bool:
 
 
 def end_sentence(row: Row, zone: Zone) -> str:
-    """Format the end time of a fault or outage, such as `Back at 10:12:26.`, or return "" if not applicable."""
+    """Format the end time of a fault or outage, such as `Back at 10:12:26.`.
+
+    Returns "" if the row has no end time or no `end_label`.
+    """
     label = end_label(row)
     if row.end_ns is None or not label:
         return ""
@@ -214,7 +217,10 @@ def _outage_row(key: str, outage: Outage, incident_row: IncidentRow, faults: Seq
 def _outage_sentence(
     outage: Outage, incident: Incident, causes: Sequence[Fault], *, is_lasting: bool
 ) -> tuple[str, str]:
-    """Return the `(subject, rest)` text of an outage row, describing the effect on writes and its cause."""
+    """Describe an outage's effect on writes and the outage's cause.
+
+    Returns the headline (`Row.subject`) and the text that follows it (`Row.rest`).
+    """
     what = _effect(outage, is_lasting=is_lasting)
     nodes = nodes_of(causes)
     phrases = [phrase(part, is_present=is_lasting) for part in parts_by_cause(causes)]

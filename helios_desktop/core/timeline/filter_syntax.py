@@ -33,7 +33,10 @@ _VALUES: Final = re.compile(_VALUE, re.DOTALL)
 _NOT_EXCLUDABLE: Final = re.compile(r"-(since:.*|until:.*|/.+/)")
 _OPERATOR: Final = re.compile(r"^(?:OR|AND|NOT|&)$|<>|[<>]=?|[!=][=~]|[≠≤≥\uff1c\uff1e]|\uff01\uff1d|&&|\|\|?|^!")
 _LITERAL: Final = re.compile(r'"(?:[^"\\]|\\.)*"?|<?->|<\w+>|(?<=\w{8})==$', re.DOTALL)
-"""Text that only resembles an operator: quotations, arrows, placeholders such as Go's `<nil>`, and Base64 padding."""
+"""Pattern for text to ignore when checking a term for unsupported operators.
+
+Matches quoted strings, arrows, placeholders such as Go's `<nil>`, and Base64 padding.
+"""
 _PLAIN: Final = re.compile(r'[^\s,"]+')
 
 
@@ -226,7 +229,10 @@ def _parse_severity(name: str) -> Severity:
 
 
 def _parse_name(key: str, prefix: str, names: Collection[str]) -> str:
-    """Return the first of `names` that starts with `prefix`. `key` is only used in the error message."""
+    """Return the first of `names` that starts with `prefix`.
+
+    Raises `FilterTextError` if there is no match. `key` names the filter key in the error message.
+    """
     for name in names:
         if name.startswith(prefix.lower()):
             return name

@@ -74,8 +74,8 @@ def group_repeats(rows: Iterable[Row], zone: Zone, *, has_older: bool = False) -
         rows: Timeline rows in any order.
         zone: The time zone for formatting and for day boundaries. A group never spans two days.
         has_older: Whether the timeline has rows older than `rows`. If so, the oldest groups may be incomplete, and
-            their counts read “at least 3 times”. Groups of errors, unrecognized messages and snapshots never get this
-            prefix, so complete them by adding `Timeline.rest_of_groups` to `rows`.
+            their counts read “at least 3 times”. Groups of errors, unrecognized messages and snapshots never say “at
+            least”. To make their counts exact, add `Timeline.rest_of_groups` to `rows`.
 
     Returns:
         The groups, newest first. Every row is in exactly one group.
@@ -146,7 +146,10 @@ def _with_pauses(groups: list[list[Row]]) -> list[list[Row]]:
 
 
 def _continues(row: Row, last: Row, previous: Row | None, winner: Row | None) -> bool:
-    """Return whether `row` belongs to the group ending in `last`. `winner` is the latest election's win, if any."""
+    """Return whether `row` belongs to the group that ends with `last`.
+
+    `previous` is the row just before `row` in the timeline. `winner` is the row for the latest election's win, if any.
+    """
     if row.is_unread or row.kind is RowKind.SNAPSHOTS:
         return True
     pause_ns = row.at_ns - last.at_ns

@@ -250,7 +250,8 @@ def _without_faults(health: ClusterHealth, state: ClusterState, *, is_unseen: bo
     """Return a copy of `health` with the level and headline for a time without known faults.
 
     The absence of faults is not enough to report the cluster as healthy: all members must have been reachable, and
-    writes must have been working or idle.
+    writes must have been working or idle. `is_unseen` means that there was a data gap, or that all connections were
+    down.
     """
     is_whole = all(member.reachability is Reachability.REACHABLE for member in health.members.values())
     is_working = health.writes in (Writes.WORKING, Writes.IDLE)

@@ -32,7 +32,10 @@ def impact_of(incident: Incident, state: ClusterState, zone: Zone, length_ns: in
 
 
 def _current_impact(incident: Incident, state: ClusterState, zone: Zone) -> Statement | None:
-    """Describe the current write status for an ongoing incident with an outage, or return None if not applicable."""
+    """Describe the current write status during an ongoing incident.
+
+    Returns None if the incident has no outage, or if it is unknown whether the outage continues.
+    """
     outage = incident.outage
     if outage is None or outage.may_be_over:
         return None

@@ -65,7 +65,7 @@ class IncidentDescription:
         span_ns: The range from the incident's start to its end, or to the last time it was known to be ongoing.
         range_ns: The time range for graphs: three times as long as `span_ns`, and at least a minute. May extend into
             the future.
-        why: A short explanation. Empty if this version does not recognize the cause.
+        why: A short explanation. Empty if this version of the application does not recognize the cause.
         impact: The effect on writes.
         marks: The incident's timeline, oldest first.
         evidence: The most relevant observations, oldest first.
@@ -279,7 +279,11 @@ def _why(incident: Incident, rule: Rule, noun: str, *, is_lasting: bool) -> str:
 
 
 def _marks(record: IncidentRow, elections: Iterable[Row], zone: Zone) -> tuple[TimelineMark, ...]:
-    """Build an incident's marks from its timeline rows, concurrent elections and clues flagged by rules."""
+    """Return an incident's key moments, oldest first.
+
+    They come from the incident's timeline rows, from elections during the incident, and from clues that set
+    `Clue.mark`.
+    """
     incident = record.incident
     since_ns = min([incident.since_ns, *(outage.began_ns.earliest for outage in incident.outages)])
     until_ns = (incident.over_ns or record.last_ns) + TOGETHER_NS
@@ -298,8 +302,8 @@ def _marks(record: IncidentRow, elections: Iterable[Row], zone: Zone) -> tuple[T
 def _graphs(incident: Incident, parts: Sequence[Part], state: ClusterState) -> tuple[str, ...]:
     """Return the keys of the graphs to show for an incident.
 
-    Each rule that detected a fault has a list of graphs. If the incident's evidence refers to some of them, only those
-    are shown. Otherwise, all of them are. The commit rate graph is always added last.
+    Each rule that detected a fault has a list of graphs. The list is narrowed to the graphs that the rule's clues refer
+    to. If no clue refers to a listed graph, the whole list is used. The commit rate graph is always added last.
     """
     keys: list[str] = []
     for rule in (RULES[part[0].cause] for part in parts):

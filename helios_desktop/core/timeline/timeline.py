@@ -104,8 +104,8 @@ class _Match(NamedTuple):
 class Timeline:
     """Queryable timeline that merges stored and live events. Call `update` before querying.
 
-    Use it only from the reader's thread. Reader errors, including job cancellation, propagate, and the failed call can
-    be retried. Methods that take a filter may also raise `PatternError`.
+    Use the timeline only in the thread that owns `reader`. If a read fails or is cancelled, the error propagates and
+    the call can be retried. Methods that take a filter may also raise `PatternError`.
 
     Args:
         reader: The journal or recording, or None if all events come from live updates. The caller must close it.
@@ -269,9 +269,9 @@ class Timeline:
         return self.oldest(query, limit, position)[::-1] + self.newest(query, limit, position)
 
     def rest_of_groups(self, query: Query, page: Sequence[Row], zone: Zone, *, is_backwards: bool) -> list[Row]:
-        """Return the rows outside a page that belong to the page's groups of repeated errors or snapshots.
+        """Return the extra rows needed to complete a page's groups of repeated errors or snapshots.
 
-        Pass them to `group_repeats` together with the page, so that the groups are complete.
+        A group can extend beyond the page. Pass the result to `group_repeats` together with the page.
 
         Args:
             query: The query that produced the page.
@@ -323,7 +323,7 @@ class Timeline:
         return sorted(by_key.values(), key=attrgetter("since_ns"))
 
     def incident_rows(self) -> list[Row]:
-        """Return the fault and outage rows of all incidents, including minor ones, oldest first."""
+        """Return every fault and outage row of every incident, however minor, oldest first."""
         return sorted((row for row in self._unindexed_rows if row.incident is not None), key=attrgetter("position"))
 
     def lacks_events(self) -> bool:
@@ -386,7 +386,10 @@ class Timeline:
     def _row_streams(
         self, query: Query, part: EventFilter, *, is_backwards: bool
     ) -> tuple[Iterator[Row], Iterator[Row]]:
-        """Return sorted iterators over the indexed and non-indexed rows. `part` may narrow the query's time range."""
+        """Return two sorted iterators: the matching rows from the event index, and the other matching rows.
+
+        The first iterator is limited to the time range of `part`.
+        """
         others = self._other_rows(query.listed_kinds, query.filter)
         others.sort(key=attrgetter("position"), reverse=is_backwards)
         indexed_rows = self._index.rows(query, part, is_backwards=is_backwards)

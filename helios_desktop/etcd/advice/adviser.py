@@ -77,9 +77,9 @@ class EtcdAdviser(Adviser):
         return "Start etcd with --listen-metrics-urls and specify that port with --metrics-port."
 
     def missing_status(self, report: MemberReport) -> str:
-        """Explain a missing status if the member has reached its open file limit.
+        """Return advice if the member's open file limit explains its missing status, otherwise "".
 
-        Such a member accepts no new clients, but still serves metrics on a separate port.
+        A member at the limit accepts no new clients, but still serves metrics on a separate port.
         """
         if report.measurements and (limit := limit_text("It", report.measurements[-1])):
             return f"The member is not accepting new clients. {limit} Find the client that has the most connections."

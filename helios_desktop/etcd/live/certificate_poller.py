@@ -11,7 +11,10 @@ from helios_protocol.timestamps import NS
 CERTIFICATE_PERIOD_NS: Final = 3_600 * NS
 RETRY_CERTIFICATE_NS: Final = 60 * NS
 EXPIRED_CERTIFICATE_PERIOD_NS: Final = 4 * NS
-"""Check interval for an expired certificate. It is short, so that this critical fault clears soon after renewal."""
+"""Interval between checks while a certificate is expired.
+
+An expired certificate is reported as a critical fault. Frequent checks clear the fault soon after a renewal.
+"""
 
 _log = logging.getLogger(__name__)
 

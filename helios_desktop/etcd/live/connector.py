@@ -147,9 +147,10 @@ class Connector:
         return time.perf_counter() - since_s
 
     async def read_certificate_expiry(self) -> int | None:
-        """Return the certificate's expiry in seconds since the epoch, 0 if it has expired, or None if unknown.
+        """Return the expiry time of the member's certificate, in seconds since the epoch.
 
-        This needs a new handshake, because the open connection may be older than the certificate.
+        Returns 0 if the certificate is rejected as expired, and None if there is no readable certificate. This opens a
+        new connection, because the existing connection could predate a renewal.
         """
         address = self._address
         tls = self._tls
@@ -169,8 +170,8 @@ class Connector:
     def addresses_of(self, member: Member) -> Sequence[Address]:
         """Return a member's usable client addresses.
 
-        An address must use TLS exactly if this connection does, which prevents a downgrade to plaintext. Unix sockets
-        are only accepted for local members.
+        Only addresses with the same encryption as this connection (TLS or none) are returned. This prevents a downgrade
+        to plaintext. Unix sockets are only accepted for local members.
         """
         peers = _addresses(member.peer_urls)
         is_local = self._address.is_loopback and bool(peers) and all(peer.is_loopback for peer in peers)

@@ -22,7 +22,7 @@ The sizes are internal to etcd and were measured. Links are not counted for othe
 """
 _JITTER_NS: Final = 3 * NS // 10
 _MAX_INTERVAL_NS: Final = 5 * NS
-"""Maximum time between two scrapes for their heartbeat traffic to be used in counting links.
+"""Longest interval between two scrapes that is still usable for counting links.
 
 A longer interval would not reflect the links' current state. `with_interval` raises the limit if polling is slow.
 """
@@ -56,8 +56,8 @@ class LinkBytes(Struct, frozen=True, gc=False):
 def with_interval(intervals: Sequence[LinkBytes], new: LinkBytes, period_ns: int = 0) -> tuple[LinkBytes, ...]:
     """Return the most recent scrape intervals with `new` appended.
 
-    If `new` is too long to reflect the links' current state, all intervals are discarded. The limit is
-    `_MAX_INTERVAL_NS`, or the scrape period `period_ns` plus one second if that is longer.
+    If `new` is too long to reflect the links' current state, all intervals are discarded. The limit is one second more
+    than the scrape period (`period_ns`), but at least `_MAX_INTERVAL_NS`.
     """
     is_recent = new.until_ns - new.since_ns <= max(_MAX_INTERVAL_NS, period_ns + NS)
     return (*intervals[1 - _KEPT_INTERVALS :], new) if is_recent else ()

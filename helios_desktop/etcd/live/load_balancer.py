@@ -52,9 +52,10 @@ def member_behind(address: Address) -> str:
 
 
 def synthesize_member_list(status: StatusResponse, seen: Iterable[str]) -> str:
-    """Synthesize a member list from the leader and the members seen so far, for a proxy that only lists itself.
+    """Build a JSON member list from the leader and the members seen so far.
 
-    `etcd grpc-proxy` lists itself as the only member unless it is started with `--advertise-client-url ""`.
+    This is needed behind `etcd grpc-proxy`, which lists itself as the only member unless it is started with
+    `--advertise-client-url ""`.
     """
     member_ids = sorted({*seen, status.header.member_id, status.leader} - {"0"})[:MAX_MEMBERS]
     members = [{"ID": member_id, "name": hexadecimal(member_id)} for member_id in member_ids]

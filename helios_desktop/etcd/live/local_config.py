@@ -95,9 +95,10 @@ def _first_unreadable_file(distribution: Distribution) -> str:
 
 
 async def _find_running(installed: Sequence[Distribution]) -> Distribution:
-    """Determine which distribution is running, since others may be left over from earlier installations.
+    """Determine which of the installed distributions is running.
 
-    If no member responds, choose the distribution with the newest certificate.
+    Files alone do not show this, because they can be left over from an earlier installation. If no member responds, the
+    distribution with the newest certificate is chosen.
     """
     listening = [distribution for distribution in installed if _listening_hosts(distribution.port)]
     readable = [distribution for distribution in listening if not _first_unreadable_file(distribution)]

@@ -30,7 +30,7 @@ RETRY_S: Final = 30.0
 _MAX_ADDRESSES: Final = 4
 """Maximum number of addresses to try per member."""
 FOLLOWER_LIST_POLLS: Final = 4
-"""Number of status polls after which a follower's member list is refreshed even if only writes were detected.
+"""Number of status polls after which any newly applied entry triggers a refresh of a follower's member list.
 
 `may_list_differ` detects membership changes by comparing the revision with the applied index. etcd does not read the
 two atomically, so a concurrent write can hide a change.
@@ -75,8 +75,8 @@ class MemberFinder:
         """Return the address at which to monitor each member, by member ID.
 
         Once any member has responded at an advertised address, the other members' advertised addresses are assumed to
-        work too. If none has responded, the result contains addresses that go through the load balancer, or is empty if
-        `is_balancer` is false.
+        work too. If none has responded, members are reached through the load balancer instead. Without a load balancer,
+        the result is then empty.
         """
         if listed.members != self._listed:
             self._listed = listed.members
@@ -157,11 +157,14 @@ class MemberFinder:
 
 
 def may_list_differ(before: StatusResponse | None, status: StatusResponse, polls: int) -> bool:
-    """Return whether the member list may have changed since the status `before`, which was `polls` polls ago.
+    """Return whether the member list might have changed between `before` and `status`.
 
     A write increases both the applied index and the revision, but a membership change increases only the index. The
-    list may therefore have changed if the two grew by different amounts. This test can miss a change, so any new entry
-    counts on a member that is not a follower, or after `FOLLOWER_LIST_POLLS` polls.
+    result is therefore True if the two grew by different amounts.
+
+    That comparison can miss a change, so it is only trusted for a follower, and only until `FOLLOWER_LIST_POLLS` is
+    reached. Otherwise, the result is True whenever the applied index has changed. `polls` is the number of polls since
+    `before`.
     """
     if before is None:
         return True

@@ -191,7 +191,11 @@ def read_metrics(text: str, member_id: str = "") -> Metrics:
 def scrape_of(
     before: Metrics | None, after: Metrics, *, took_ms: float, interval_ms: float, now_s: int | None
 ) -> Scrape:
-    """Build a `Scrape` from two consecutive readings. `now_s` is the member's clock, used to compute its uptime."""
+    """Build a `Scrape` from two consecutive readings.
+
+    The result has only gauges if `before` is None or if the member restarted between the readings. `now_s` is the time
+    on the member's clock, used to compute its uptime.
+    """
     gauges = {
         name: _rounded(name, value)
         for name, value in after.items()
@@ -244,8 +248,8 @@ def disk_writes(scrape: Scrape) -> tuple[DiskWrites, ...]:
 def round_trips_ms(scrape: Scrape) -> dict[str, float]:
     """Return the round-trip times published since the previous scrape, keyed by hexadecimal peer ID.
 
-    etcd publishes a moving average of its probes every 30 s. If they fail, it repeats the last value, or 0 if there was
-    none.
+    etcd publishes a moving average of its probes every 30 s. While probes fail, etcd repeats the last value. Until a
+    probe succeeds, it publishes 0.
     """
     round_trips = {}
     for peer, count in scrape.by_member(_ROUND_TRIPS).items():
@@ -256,7 +260,10 @@ def round_trips_ms(scrape: Scrape) -> dict[str, float]:
 
 
 def _stats(histogram: Mapping[float, int]) -> Stats | None:
-    """Compute statistics in milliseconds from a histogram that maps upper bounds in seconds to cumulative counts."""
+    """Estimate latency statistics in milliseconds from a histogram, or return None if it is empty.
+
+    `histogram` maps each bucket's upper bound, in seconds, to its cumulative count.
+    """
     limits = sorted(histogram)
     counts = [histogram[limit] for limit in limits]
     total = counts[-1] if counts else 0

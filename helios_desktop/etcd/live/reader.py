@@ -76,9 +76,9 @@ class EtcdReaderState(Struct, frozen=True, gc=False):
 
     Attributes:
         listed: The member list used to resolve names. Learners reject list requests, so they use another member's list.
-        listed_ns: The time that list arrived.
+        listed_ns: The time when `listed` was received.
         leader_id: The leader according to this member, or "0" if there is none.
-        leader_ns: The time the member first reported that leader in the current term.
+        leader_ns: The time the member first reported `leader_id` in the current term.
         connect_ms: The TCP handshake time.
         contacts: The link status of each peer by ID, including peers from which the member expects no messages.
         link_bytes: The heartbeat traffic in the most recent consecutive scrape intervals.
@@ -196,7 +196,10 @@ def _is_before_start(listed: MemberList, member_id: str) -> bool:
 def _bind_to_sender(
     memory: EtcdReaderState, report: MemberReport, header: ResponseHeader
 ) -> tuple[EtcdReaderState, MemberReport]:
-    """Bind the reader state and report to the member that sent `header`, discarding data from any other member."""
+    """Set the member identity in the reader state and report from a response header.
+
+    If they previously described a different member, that member's data is discarded.
+    """
     member = memory.listed.find(header.member_id)
     if member is not None:
         node = member.node_id

@@ -33,7 +33,8 @@ The time is read from the TLS handshake, and is given in seconds since the epoch
 POLL_RATE: Final = "Polling pace"
 """`Observation.source` value for a change of poll rate.
 
-The payload is a `ConnectionChange` that repeats the current phase and contains the new `slowdown` factor.
+The payload is a `ConnectionChange` whose `slowdown` is the new polling interval multiplier. The connection phase is
+unchanged.
 """
 STATUS_PERIOD_NS: Final = NS
 METRICS_PERIOD_NS: Final = 2 * NS
@@ -109,7 +110,11 @@ class MemberList(Struct, frozen=True, gc=False):
         return next((member for member in self.members if member.id == member_id), None)
 
     def names(self) -> Mapping[str, str]:
-        """Map member IDs to names, using the hexadecimal ID for members without a unique and safe name."""
+        """Map member IDs to names.
+
+        A member's `node_id` is used if it is set. Otherwise, a name that is empty, duplicated or altered by `safe_name`
+        is replaced by the hexadecimal ID.
+        """
         names = {member.id: member.node_id for member in self.members}
         if all(names.values()):
             return names
@@ -127,8 +132,8 @@ class MemberList(Struct, frozen=True, gc=False):
     def identified(self, before: "MemberList") -> "MemberList":
         """Return a copy of the list in which every member has a `node_id`.
 
-        A member keeps its `node_id` from the previous list, `before`, unless it was renamed. Without this, adding or
-        removing a member with the same name as the leader would change the leader's `node_id`.
+        A member keeps its `node_id` from the previous list, `before`, unless it was renamed. This keeps the leader's
+        `node_id` stable when another member with the same name is added or removed.
         """
         old_ids = {(member.id, member.name): member.node_id for member in before.members if member.node_id}
         kept_ids = {member.id: node for member in self.members if (node := old_ids.get((member.id, member.name)))}
@@ -166,7 +171,10 @@ class StatusResponse(Struct, frozen=True, gc=False, rename="camel"):
 
     @property
     def role(self) -> Role:
-        """The member's role. etcd does not report candidates, so a voter without a leader is assumed to be one."""
+        """The member's role.
+
+        etcd does not report the candidate role, so a voter without a leader is assumed to be a candidate.
+        """
         if self.is_learner:
             return Role.LEARNER
         if self.leader == "0":
@@ -205,7 +213,7 @@ class DataHashResult(Struct, frozen=True, gc=False):
 class DataHashResponse(Struct, frozen=True, gc=False):
     """A data hash response together with the requested revision, which etcd does not echo.
 
-    A `revision` of 0 means that the latest revision was hashed, which is given in the response header.
+    A `revision` of 0 means that the latest revision was hashed. The response header then gives the actual revision.
     """
 
     revision: BoundedInt
@@ -226,14 +234,14 @@ class _AnyResponse(Struct, frozen=True, gc=False):
 
 
 def sender_of(text: str) -> str:
-    """Return the ID of the member that sent a response, or "" if it has none."""
+    """Return the sender's member ID from a JSON response, or "" if the ID is missing."""
     return (parse(_AnyResponse, text) or _AnyResponse()).header.member_id.lstrip("0")
 
 
 def split_url(url: str) -> tuple[str, str]:
-    """Split a member's URL into its scheme and `host:port`. Both are "" if it is not a URL.
+    """Split a member's URL into its scheme and `host:port`. Both are "" if the URL is invalid.
 
-    `urlsplit` rejects URLs that etcd accepts, such as `http://[127.0.0.1]:2379`.
+    `urlsplit` cannot be used, because it rejects some URLs that etcd accepts, such as `http://[127.0.0.1]:2379`.
     """
     match = _URL.match(url)
     return ("", "") if match is None else (match[1].lower(), _BRACKETED_IPV4.sub(r"\1", match[2])[:MAX_TEXT])

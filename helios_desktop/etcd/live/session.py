@@ -111,9 +111,10 @@ class EtcdSession:
         self._on_observation = options.on_observation
         self._options = options
         self._earlier = options.earlier
-        """Identity of the member last seen at this address, used to detect that another cluster has taken it over.
+        """Identity of the member last seen at this address.
 
-        Reset to None once the server reports the expected cluster ID.
+        Used to detect that the address now belongs to another cluster. Reset to None once the server reports the
+        expected cluster ID.
         """
 
         self._now_ns = options.now_ns
@@ -137,7 +138,8 @@ class EtcdSession:
         self._listed_at: StatusResponse | None = None
         """The status when `_members` was fetched. Later statuses are compared with it to detect a stale list.
 
-        None if that comparison is not valid, because the list can change without a Raft log entry.
+        None if no status was available, or if the list was synthesized behind a proxy. A synthesized list can change
+        without a Raft log entry, so statuses would not reveal the change.
         """
         self._unlisted_polls = 0
 
@@ -184,7 +186,7 @@ class EtcdSession:
                     self._link = None
 
     async def _until_closed(self) -> None:
-        """Wait until the user disconnects, so that `run` closes the connections."""
+        """Wait until the user disconnects. `run` then closes the connections."""
         await self._was_closed.wait()
         self._was_closed.clear()
 
@@ -237,8 +239,8 @@ class EtcdSession:
     def _schedule_poll(self, period_ns: int, offset_ns: int = 0) -> float:
         """Report any change of poll rate, and return the number of seconds until the next poll.
 
-        Without the report, a longer interval would look like an overdue response. Polls are aligned across members, so
-        that their log indices can be compared.
+        The change is emitted as an observation, so that a longer interval is not mistaken for an overdue response.
+        Polls are aligned across members, so that their log indices can be compared.
         """
         if self._slowdown != self._poll_rate.reported_slowdown:
             self._slowdown = self._poll_rate.reported_slowdown
@@ -345,7 +347,10 @@ class EtcdSession:
         return text, self._ms_since(since_ns)
 
     async def _read_status(self, link: _Link) -> tuple[str | None, float]:
-        """Fetch the status and its latency in ms. The status is None if it timed out while metrics still work."""
+        """Fetch the status, and return the response and its latency in milliseconds.
+
+        The response is None if the request timed out but the member still serves metrics.
+        """
         since_ns = self._now_ns()
         reading = asyncio.create_task(self._call(link, Call.STATUS))
         connect_failure: Failure | None = None
@@ -381,10 +386,12 @@ class EtcdSession:
         return self._now_ns() - self._responded_ns < METRICS_PERIOD_NS * self._slowdown + NS // 2
 
     async def _probe(self, link: _Link) -> Failure | None:
-        """Measure the TCP handshake time, and return the failure to report if the status request times out.
+        """Check whether the host accepts TCP connections, and record the handshake time.
 
-        The failure is `Cause.NO_RESPONSE` if the host accepts the connection, and the connection error otherwise.
-        Return None if a proxy or load balancer makes the probe inconclusive.
+        Returns:
+            The failure to report if the pending status request times out. This is `Cause.NO_RESPONSE` if the host
+            accepted the connection, and the connection error otherwise. None if a proxy or load balancer makes the
+            probe inconclusive.
         """
         self._measured_ns = self._now_ns()
         try:

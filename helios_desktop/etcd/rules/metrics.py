@@ -14,9 +14,9 @@ MIN_STALL_NS: Final = 7 * NS // 2
 The value is two 2 s scrape intervals, minus 0.5 s to allow for jitter.
 """
 PROMPT_MS: Final = 1_000
-"""Response delay from which a measurement is ignored when looking for a hung disk or blocked traffic.
+"""Response delay limit for measurements that are used to detect a hung disk or blocked traffic.
 
-After such a delay, the member may have been inactive only because its whole process was paused.
+Slower measurements are ignored, because the member's whole process might have been paused instead.
 """
 NEARLY_FULL: Final = 0.8
 """Fraction of the quota at which a database counts as nearly full.
@@ -68,8 +68,8 @@ def stalled_measurements(context: RuleContext, report: MemberReport) -> list[Mea
 def blocked_sending(context: RuleContext, node: str, report: MemberReport) -> list[Measurement]:
     """Return the latest consecutive measurements in which a member's outgoing traffic was blocked.
 
-    A member with a hung disk also sends no Raft messages, but its peers still receive its link heartbeats. To rule that
-    out, every peer must report more missing links than this member does.
+    A member with a hung disk also sends no Raft messages, but its peers still receive its link heartbeats. To rule out
+    a hung disk, the result is empty unless every peer reports more missing links than this member does.
     """
     missing = [context.evidence.missing_links(peer) for peer, _report in measured_members(context) if peer != node]
     if report.measurements[-1].links is None or min(missing, default=0) <= context.evidence.missing_links(node):
@@ -103,6 +103,6 @@ def quota_share(report: MemberReport) -> float | None:
 
 
 def per_second(report: MemberReport, count: Callable[[Measurement], int]) -> float | None:
-    """Convert a counter in the latest measurement to a per-second rate, or return None if it has no counter data."""
+    """Return a counter's per-second rate in the latest measurement, or None if there is no counter data."""
     last = report.measurements[-1]
     return None if last.since_ns is None else count(last) * NS / max(NS // 2, last.at_ns - last.since_ns)

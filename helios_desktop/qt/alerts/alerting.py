@@ -46,7 +46,7 @@ class ClusterAlert(Struct, frozen=True):
 
     @property
     def is_open(self) -> bool:
-        """Whether the alert is still active, or is about a resolved incident that the user has not seen yet."""
+        """True if the alert is still active, or if the user has not seen its incident yet."""
         return self.alert.until_ns is None or self.is_new
 
 

@@ -1,4 +1,4 @@
-"""Format alerts as desktop notifications, and show and withdraw them."""
+"""Formatting and delivery of desktop notifications for alerts."""
 
 from collections.abc import Callable
 from contextlib import suppress
@@ -133,7 +133,8 @@ class DesktopNotifications:
 
     Args:
         alerting: The source of alerts.
-        fallback: Called with the key and notification if no service is available. Returns False if there is no tray.
+        fallback: Shows a notification at the tray icon when no notification service is available. Takes the key and the
+            notification, and returns False if there is no tray.
         settings: Provides the time format and sound preference.
         tasks: Task group for service calls.
     """

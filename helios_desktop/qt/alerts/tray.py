@@ -35,7 +35,7 @@ class Tray(QObject):
     cluster_requested = Signal(object)
     """Emitted with the `OpenCluster` selected in the tray menu."""
     message_clicked = Signal(object)
-    """Emitted with the latest notification's key when the user clicks it."""
+    """Emitted when the user clicks a tray notification. The argument is the key of the latest notification."""
     quit_requested = Signal()
 
     def __init__(self, opened: Callable[[], Sequence[OpenCluster]], count: Callable[[], int]) -> None:

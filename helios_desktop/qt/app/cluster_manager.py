@@ -34,7 +34,7 @@ class ClusterManager:
     Args:
         demo_options: Options for the next start of the demo cluster.
         now_ns: The clock function.
-        saved_clusters: The saved cluster store, which is updated when subscriptions or login paths change.
+        saved_clusters: The saved cluster store. Updated when a cluster's topic subscriptions or login URL path change.
         secrets: The saved passwords and tokens.
         journals: The journal directory.
         scratch: A temporary folder, which the caller removes.

@@ -37,8 +37,8 @@ class AppComponents:
 
     Args:
         app: The Qt application.
-        instance: The socket that receives requests when the app is launched again. Pass None for screenshot mode, in
-            which no alerts are delivered, and settings, layout and journals are stored in `scratch`.
+        instance: The socket that receives requests when the app is launched again. Pass None for screenshot mode. That
+            mode delivers no alerts, and stores its settings, layout and journals in `scratch`.
         scratch: A temporary folder, which the caller removes after `shut_down`.
         demo: Options for the demo cluster.
         theme: "dark" or "light", or None for the configured theme.

@@ -44,8 +44,8 @@ async def open_forwarded_request(request: OpenRequest, manager: ClusterManager, 
 async def _open_forwarded_cluster(source: SourceOptions, manager: ClusterManager, host: WindowHost) -> None:
     """Show the cluster requested by a second launch, opening it if necessary.
 
-    If the cluster is already being monitored, options such as `--user` are applied only if it has no working
-    connection. A request without options just switches to the cluster, even during an outage.
+    Options such as `--user` are ignored if the cluster is already connected. A request without options switches to a
+    monitored cluster without reconnecting, even during an outage.
     """
     # The user is not at this process's terminal, so prompt for credentials and approvals in the GUI.
     try:

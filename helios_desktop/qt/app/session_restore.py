@@ -36,8 +36,8 @@ class LastCluster(Struct, frozen=True, omit_defaults=True):
     """A cluster entry in the session file.
 
     Attributes:
-        saved_cluster: The connection settings, or None for the demo. A cluster with an ID is restored from the saved
-            cluster store, which has its latest settings.
+        saved_cluster: The connection settings, or None for the demo. If `saved_cluster.id` is set, the latest settings
+            are loaded from the saved cluster store instead.
         is_shown: Whether this was the last displayed cluster.
     """
 

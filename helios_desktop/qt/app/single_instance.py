@@ -49,7 +49,10 @@ class OpenRequest(Struct, frozen=True):
     """The launcher's focus token, which Wayland requires in order to raise a window."""
 
     def encode(self) -> bytes:
-        """Serialize the request as JSON, making paths absolute and omitting the password and token files."""
+        """Serialize the request as JSON.
+
+        Paths are made absolute. The `password_file` and `token_file` options are omitted.
+        """
         source = replace(self.source, password_file=None, token_file=None)
         return msgspec.json.encode(
             msgspec.structs.replace(self, source=source), enc_hook=lambda path: str(path.absolute())

@@ -1,4 +1,7 @@
-"""Connect the main window to the cluster manager, and open and close clusters and recordings on its behalf."""
+"""Bridge between the main window and the cluster manager.
+
+Handles the window's requests to open or close clusters and recordings.
+"""
 
 from collections.abc import Awaitable
 from functools import partial
@@ -124,7 +127,9 @@ class WindowHost:
         stop = monitor.listen(check)
 
     async def open_recording(self, path: Path, *, reanalyzes: bool = False) -> None:
-        """Show a recording, with a warning if parts are missing. Show nothing if the user cancels.
+        """Load a recording and show it, unless the user cancels loading.
+
+        A warning is displayed if the recording is incomplete.
 
         Args:
             path: The recording or journal.

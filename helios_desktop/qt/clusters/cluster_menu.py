@@ -63,7 +63,7 @@ class ClusterMenu:
         self.saved = saved_clusters
 
     def set_unseen(self, counts: Counter[OpenCluster]) -> None:
-        """Set the per-cluster counts of unseen incidents to show the next time the menu opens."""
+        """Set the number of unseen incidents for each cluster. Takes effect the next time the menu opens."""
         self._unseen = counts
 
     def create_actions(self) -> tuple[Action, ...]:

@@ -230,7 +230,7 @@ class SavedClusterRow(RowButton):
     def show_last_state(
         self, last_state: LastKnownState | None, now_ns: EpochNs, *, is_unreadable: bool = False
     ) -> None:
-        """Display the cluster's last known health and history size, which are initially blank.
+        """Fill in the row's last known health and history size.
 
         Args:
             last_state: The health and history size from `read_last_state`, or None if nothing is recorded.
@@ -288,7 +288,8 @@ class SavedClusterRow(RowButton):
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Emit `remove_requested` when Delete is pressed.
 
-        While the *Manage* button has the focus, keys propagate to the window instead, so that Enter clicks that button.
+        While the *Manage* button has the focus, the row ignores all keys, so that Enter activates the button rather
+        than the row.
         """
         if self.manage.hasFocus():
             event.ignore()

@@ -125,8 +125,8 @@ class Action:
         is_on: For a checkable action, a callback that returns whether it is checked. Called each time the action is
             shown.
         synonyms: Additional search terms, separated by spaces.
-        is_for_etcd: Whether the action applies only to etcd. For Helios clusters, it is then hidden from the menu but
-            still listed in the palette.
+        is_for_etcd: Whether the action applies only to etcd. While a Helios cluster is displayed, such an action is
+            hidden from the menu but still listed in the palette.
         is_in_menu: Whether the action has a menu item. Set to False if a visible control does the same thing; the
             shortcuts and palette entry are unaffected.
     """

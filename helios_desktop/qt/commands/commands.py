@@ -91,7 +91,7 @@ class Commands(QObject):
         return action.needs(self._context)
 
     def update_checks(self) -> None:
-        """Update the checked and enabled states. Call this before the actions are shown."""
+        """Update every action's checked and enabled states. Call this before the actions are shown."""
         self._update()
         for action in self._declared.values():
             if action.is_on is not None:

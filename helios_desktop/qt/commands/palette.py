@@ -206,7 +206,10 @@ class PaletteDelegate(QStyledItemDelegate):
 def _draw_marked(
     painter: QPainter, left: float, middle: float, text: str, bold: frozenset[int], colour: QColor, right: float
 ) -> float:
-    """Draw `text` with the characters at the `bold` indices in bold, stopping at `right`. Return the end x position."""
+    """Draw partly bold text, and return the x position where it ends.
+
+    `bold` contains the indices of the bold characters. The text is truncated at the x position `right`.
+    """
     begin = 0
     for end in range(1, len(text) + 1):
         if end == len(text) or (end in bold) is not (begin in bold):
@@ -229,7 +232,7 @@ def _prefix_positions(text: str, words: Sequence[str]) -> frozenset[int]:
 
 
 class Palette(QFrame):
-    """Command palette: a search field and result list shown over the dimmed window, which keeps updating.
+    """Command palette: a search field and result list shown over the dimmed window. The window keeps updating.
 
     Args:
         window: The widget to cover.
@@ -295,7 +298,7 @@ class Palette(QFrame):
         self.field.setFocus(Qt.FocusReason.ShortcutFocusReason)
 
     def run(self, index: QModelIndex) -> None:
-        """Close the palette and run the entry of this row, unless it is unavailable."""
+        """Close the palette and run the entry at `index`. Do nothing if the entry is disabled."""
         entry = self.model.entry(index.row())
         if entry is None or entry.disabled_reason:
             return

@@ -153,10 +153,10 @@ QuerySource = Callable[[str], Iterable[PaletteEntry]]
 
 
 def action_entries(commands: Commands) -> Iterator[PaletteEntry]:
-    """Yield an entry per action, except the one that opens the palette.
+    """Yield a palette entry for every action except the action that opens the palette.
 
-    Entries are in menu order, except that the File menu is moved down to just before Help. Otherwise the first entry
-    would open a recording, and an accidental Enter would trigger it.
+    Entries follow the menu order, but the *File* actions are moved to just before *Help*. If they came first, pressing
+    Enter by accident would run the action that opens a recording.
     """
     commands.update_checks()
     menus = {place: name for name, sections in MENUS.items() for place in sections} | SUBMENUS

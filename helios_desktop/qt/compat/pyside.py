@@ -24,11 +24,12 @@ Full collections are slow, so CPython limits them in the same way.
 
 @contextmanager
 def gc_in_this_thread() -> Iterator[None]:
-    """Within the `with` block, replace automatic garbage collection with a `GcScheduler` in the current thread.
+    """Restrict garbage collection to the current thread for the duration of the `with` block.
 
-    Otherwise any thread that allocates memory can trigger a collection. Destroying a Qt object outside its own thread
-    crashes the process, because its timers stay registered there (Qt, "Threads and QObjects").
-    Qt's event loop must run in the current thread.
+    A `GcScheduler` replaces automatic collection, so Qt's event loop must run in this thread.
+
+    Automatic collection can run in any thread that allocates memory. Destroying a Qt object in the wrong thread crashes
+    the process, because its timers stay registered in the owning thread (Qt, "Threads and QObjects").
     """
     # WORKAROUND(PySide6 6.12): it destroys a Qt object in whichever thread collects it.
     # Remove this, and `GcScheduler`, when PySide6 leaves that to the object's own thread.

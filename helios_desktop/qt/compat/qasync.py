@@ -31,8 +31,8 @@ def process_events_until(app: QCoreApplication, is_done: Callable[[], bool]) -> 
 class _Application:
     """Proxy for the `QCoreApplication` methods that qasync uses.
 
-    Qt stops its event loop if the X server exits. This proxy keeps processing events so that `main` can finish writing
-    its files.
+    Qt stops its event loop if the X server exits. This proxy keeps processing events so that the application can finish
+    writing its files.
     """
 
     def __init__(self, app: QCoreApplication) -> None:
@@ -57,7 +57,10 @@ class _Application:
 
 
 class QtEventLoop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
-    """qasync event loop that uses a single QTimer for all ready callbacks and supports newer Python versions."""
+    """Patched qasync event loop.
+
+    Uses a single `QTimer` for all ready callbacks instead of one timer each, and adds support for Python 3.14 and 3.15.
+    """
 
     def __init__(self, app: QCoreApplication) -> None:
         self._ready: deque[asyncio.Handle] = deque()

@@ -48,8 +48,8 @@ _SYMBOLS.update(ROLE_SYMBOLS.items())
 class ConnectionTest(QWidget):
     """Connection test pane of the Connect dialog. The dialog adds `button` and `copy` to its own layout.
 
-    Clicking `button` cancels a running test. Otherwise it emits `requested`, and the owner must call `start` with the
-    configuration. `changed` is emitted whenever `summary` is updated.
+    Clicking `button` cancels a running test. If no test is running, the click emits `requested`, and the owner must
+    call `start` with the configuration. `changed` is emitted whenever `summary` is updated.
 
     Args:
         tasks: Task group in which the test runs.
@@ -91,7 +91,11 @@ class ConnectionTest(QWidget):
         return self._task is not None
 
     def start(self, config: ClusterConfig, new_addresses: Sequence[Address]) -> None:
-        """Start a `ClusterCheck` in the background, cancelling any test in progress."""
+        """Start a `ClusterCheck` in the background, cancelling any test in progress.
+
+        `new_addresses` are the addresses that the user has just entered. They might be mistyped, so a failure to reach
+        them is not assumed to be an outage.
+        """
         self.stop()
         check = ClusterCheck(config, lambda: self._on_result(check), new_addresses)
         self.check = check

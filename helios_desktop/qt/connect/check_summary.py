@@ -289,8 +289,8 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
 def _failure_detail(check: ClusterCheck, failure: CheckResult, reason: str) -> str:
     """Return the explanation of a failed connection test.
 
-    If only some servers had this failure, the text names them, except for rejected credentials. It also names any
-    servers that failed for another reason.
+    If `failure` affects only some of the servers, the text lists them. That list is omitted for rejected credentials.
+    Servers that failed for another reason are listed separately.
     """
     if not failure.title:
         detail = failure.text

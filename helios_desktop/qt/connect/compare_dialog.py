@@ -10,9 +10,10 @@ from helios_system.tasks import Tasks
 
 
 class CompareDialog(ModalDialog):
-    """Dialog that explains the cost of comparing all members' data hashes, runs the comparison and shows the result.
+    """Dialog that compares all members' data hashes and shows the result.
 
-    The comparison starts in `tasks` when the user clicks *Compare*. Closing the dialog cancels the comparison.
+    It first warns that hashing slows the members down. The comparison starts in `tasks` when the user clicks *Compare*,
+    and is cancelled if the dialog is closed.
     """
 
     def __init__(self, parent: QWidget, monitor: Monitor, tasks: Tasks) -> None:

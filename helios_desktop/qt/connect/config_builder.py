@@ -160,7 +160,7 @@ def plain_text_warning(host: str) -> str:
 def missing_gateways(monitor: Monitor) -> dict[str, str]:
     """Map each member without a configured gateway to a guessed address, or to "" if there is no guess.
 
-    A member may only appear to lack a gateway because its configured gateway has not reported a node ID yet. The result
+    A gateway is unidentified until it reports a node ID, and could belong to any of these members. The result
     is therefore empty while an unidentified gateway is making its first connection attempt. It is also empty if there
     are at least as many unidentified gateways as members without a gateway.
     """
@@ -212,7 +212,10 @@ def guess_gateway(address: Address, node: str, other: NodeState) -> str:
 
 
 def _with_untrusted_host(address: Address, host: str) -> str:
-    """Format `address` with its host replaced by `host`, or return "" if `host` could be mistaken for another."""
+    """Format `address` with its host replaced by `host`.
+
+    Return "" if `host` is invalid or could be mistaken for another host (see `is_unambiguous_host`).
+    """
     if not is_unambiguous_host(host):
         return ""
     return str(replace(address, host=host.lower()))  # an uppercase I can pass for a lowercase L

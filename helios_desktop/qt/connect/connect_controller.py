@@ -170,10 +170,10 @@ class ConnectController:
         self._start(partial(self._log_in, config), can_wait=True)
 
     def request_approval(self, cluster: OpenCluster, new_addresses: Sequence[Address] = ()) -> None:
-        """Connect to a cluster's unapproved hosts and to `new_addresses`. Does not block.
+        """Ask the user to approve a cluster's new hosts, then connect to them. Does not block.
 
-        If this would send the password or token to a host that the user has not approved, ask first. If the user
-        declines, nothing changes. New addresses are not saved.
+        This covers the cluster's unapproved hosts and `new_addresses`. The prompt appears only if a password or token
+        would be sent to an unapproved host. If the user declines, nothing changes. `new_addresses` are not saved.
         """
         self._start(partial(self._approve, cluster, new_addresses), can_wait=True)
 
@@ -238,7 +238,11 @@ class ConnectController:
     # Running a command
 
     def _start(self, command: Command, *, can_wait: bool = False) -> None:
-        """Start `command` if idle. Otherwise drop it, or make it the next command if `can_wait` is set."""
+        """Start `command` in the background.
+
+        If the controller is busy, the command is dropped. With `can_wait`, it is queued instead, replacing any
+        previously queued command.
+        """
         if not self._is_busy:
             self._is_busy = True
             self._show_busy(True)

@@ -119,8 +119,8 @@ class ConnectDialog(ModalDialog):
     def accept(self) -> None:
         """Test the connection if necessary, and accept the dialog once the test passes.
 
-        The user can click the button again to connect anyway. This is allowed once the running test has found one
-        working server, or after a failure that is worth monitoring, such as a cluster outage.
+        The user can submit the dialog again to connect without a successful test. This is allowed once the running test
+        has found one working server, or after a failure that is worth monitoring, such as a cluster outage.
 
         If the test rejected the credentials, an error is shown instead of sending them again. Editing an existing
         cluster requires a test only if an address was added.
@@ -154,9 +154,10 @@ class ConnectDialog(ModalDialog):
 
     @property
     def _may_connect_anyway(self) -> bool:
-        """Whether the user may connect although the test has not passed.
+        """Whether the user is allowed to connect although the test has not passed.
 
-        While the test is running, one working server is enough, since others can take half a minute to time out.
+        While the test is running, one working server is enough, since the other servers can take half a minute to time
+        out.
         """
         check = self.test.check
         if check is None or check.is_ready:
@@ -188,7 +189,10 @@ class ConnectDialog(ModalDialog):
             self.form.focus_row(test.summary.field)
 
     def _finish(self) -> None:
-        """Save the cluster if it has a name and close the dialog. On invalid input, show the error and stay open."""
+        """Save the cluster and close the dialog.
+
+        An unnamed cluster is not saved. On invalid input, the dialog shows the error and stays open.
+        """
         saved_cluster = self._saved_cluster()
         config = self._config(saved_cluster)
         if config is None or self._ask_for_approval(config, self.accept):
@@ -233,7 +237,10 @@ class ConnectDialog(ModalDialog):
         super().accept()
 
     def _start_test(self, retry: Callable[[], None]) -> None:
-        """Test the entered settings without saving them. If a host needs approval, call `retry` once it is approved."""
+        """Test the entered settings without saving them.
+
+        If a host needs approval, prompt the user instead of starting the test. `retry` is called if the user approves.
+        """
         config = self._config(self._saved_cluster())
         if config is None:
             return

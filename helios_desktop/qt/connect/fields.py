@@ -47,8 +47,8 @@ class ChoiceBar(QFrame):
 class AddressField(QPlainTextEdit):
     """Multi-line field for addresses separated by newlines, commas or spaces.
 
-    Tab moves the focus, and Enter adds a line. Ctrl+Enter, or Enter on an empty line, accepts the dialog. The height is
-    adjusted before other `textChanged` handlers run.
+    Tab moves the focus, and Enter adds a line. Ctrl+Enter, or Enter on an empty line, accepts the dialog. The field
+    resizes to fit its lines, and handlers of `textChanged` already see the new height.
     """
 
     def __init__(self) -> None:
@@ -137,7 +137,10 @@ class FormRow(QWidget):
         self.show_note()
 
     def show_note(self, text: str = "", *, is_problem: bool = False) -> None:
-        """Show `text` below the field, styled as an error if `is_problem`. "" restores the row's initial `hint`."""
+        """Show `text` below the field, styled as an error if `is_problem` is set.
+
+        If `text` is empty, the row's `hint` is shown instead.
+        """
         show_text(self.note, text or self.hint)
         show_kind(self.note, "problem" if is_problem else "faint")
         self.note.setVisible(bool(self.note.text()))

@@ -14,7 +14,7 @@ class StoredCredentials:
 
     Attributes:
         credentials: The credentials that the open cluster is using, or else those from the keyring. Their `scope` lists
-            the hosts that may receive them.
+            the hosts that are allowed to receive them.
         is_remembered: The initial state of *Remember password*.
     """
 
@@ -24,7 +24,8 @@ class StoredCredentials:
     def credentials_for(self, cluster: SavedCluster) -> Credentials:
         """Return the stored credentials that can be used with the edited settings in `cluster`.
 
-        The password is omitted if `cluster` has no username, and the token if its servers do not accept tokens.
+        The password is omitted if `cluster` has no username. The token is omitted if the cluster's servers do not
+        accept tokens.
         """
         password = self.credentials.password if cluster.username else ""
         token = self.credentials.token if accepts_tokens(valid_addresses(cluster)) else ""

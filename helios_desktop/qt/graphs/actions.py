@@ -200,7 +200,10 @@ class GraphActions:
         self._with_table(graph, "\t", lambda make_table: self._panel.tasks.start(copy(make_table)))
 
     def _with_table(self, graph: GraphRow, separator: str, use: Callable[[Callable[[], str]], object]) -> None:
-        """Once the visible range has loaded, call `use` with a function that formats the graph's data as a table."""
+        """Call `use` with a function that formats the graph's data as a table.
+
+        If the visible range is still loading, the call is deferred until loading finishes.
+        """
         if self._panel.is_loading:
             has_gone_back = self._panel.view.navigator.begin_loading()
 

@@ -67,7 +67,7 @@ _REDRAW_NS: Final = 900_000_000
 _STABLE_REDRAW_NS: Final = 4_900_000_000
 """Maximum redraw interval, roughly the time between a node's status messages."""
 _STABLE_STEPS: Final = 60
-"""Number of steps in which the graphs scroll by their full width while the cluster is stable.
+"""Divisor that converts the visible time span to the redraw interval while the cluster is stable.
 
 For example, a 2 min range is redrawn every 2 s. The interval is clamped to between `_REDRAW_NS` and
 `_STABLE_REDRAW_NS`.
@@ -118,7 +118,7 @@ class GraphCanvas(QWidget):
         self.data = VisibleData((), self.scale, 0, view.latest)
         """Samples and time scale used for the last draw.
 
-        Pass this to `GraphRow.update` to compute a graph that is not on the canvas for the same time range.
+        To compute a hidden graph over the same time range, pass this to `GraphRow.update`.
         """
         self._style = GraphStyle(
             theme=view.theme,
@@ -140,7 +140,7 @@ class GraphCanvas(QWidget):
         self.max_lanes_px = 0
         """Height available for lanes. The parent sets this before reading `lanes_px`."""
         self.lanes_gap_px = 0
-        """The space between the lanes and the first graph's title, also set by the parent."""
+        """Space between the lanes and the first graph's title. Set by the parent widget."""
         self._graph_px = 100
         self._lanes_px = 0
         self._names_px = 0
@@ -200,7 +200,7 @@ class GraphCanvas(QWidget):
         return count * self._dimensions.lane + self.lanes_gap_px
 
     def set_heights(self, graphs: int, graph_px: int) -> None:
-        """Fix the height of the canvas so that the lanes and the plots fit, and redraw.
+        """Set the canvas height to fit the lanes and plots, and redraw.
 
         Args:
             graphs: The maximum number of graphs to show.
@@ -449,7 +449,11 @@ class GraphCanvas(QWidget):
         return min(memory_start_ns, self._loader.first_ns or memory_start_ns) / NS
 
     def _is_plot_current(self) -> bool:
-        """Return whether the cluster is unchanged, and the plots would move by less than a pixel."""
+        """Return whether replotting can be skipped.
+
+        The cluster must be stable, with no role changes since the last plot. The plots must also have scrolled by less
+        than a pixel, and be newer than `_MAX_PLOT_AGE_NS`.
+        """
         view = self.view
         is_following = self.scale.until_ns >= self._drawn_ns
         is_unchanged = view.is_stable and view.latest.role_spans == self.data.state.role_spans

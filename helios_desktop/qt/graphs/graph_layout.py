@@ -115,9 +115,9 @@ class GraphLayout:
         return colour, _PEN_STYLES[stroke]
 
     def ticks(self) -> list[tuple[float, str]]:
-        """Return (position, label) per tick of the value axis, from 0 at the bottom to 1 at the top.
+        """Return a (position, label) pair for each tick of the value axis.
 
-        The labels are "" if the graph has no lines.
+        Positions range from 0 at the bottom to 1 at the top. The labels are "" if the graph has no lines.
         """
         graph = self.graph
         max_ticks = int(self.area.height() // scaled(2 * self.style.dimensions.axis)) + 1
@@ -126,7 +126,10 @@ class GraphLayout:
 
 
 def ticks_px(graph: GraphRow, dimensions: Dimensions) -> int:
-    """Return the value axis width in pixels, reserving space for `1 000 ms` to minimize layout shifts."""
+    """Return the width of the value axis in pixels.
+
+    The axis is always wide enough for a label such as `1 000 ms`, so that the layout rarely shifts when labels change.
+    """
     texts = ["0\N{NO-BREAK SPACE}" + latency_text(100)]
     if graph.lines:
         texts += (text for _share, text in graph.axis.ticks(graph.definition.quantity.tick))

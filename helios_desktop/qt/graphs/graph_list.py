@@ -57,7 +57,7 @@ def listed_graphs(panel: GraphsPanel, words: Sequence[str] = ()) -> list[ListedG
     """Return the rows of *Custom metrics* and *More graphs*, with their headings.
 
     The two default graphs, latency and commit rate, are listed only while they are not on the canvas. Their rows come
-    last, so that the other rows do not move when they appear or disappear.
+    last, so that toggling a default graph does not move the other rows.
 
     Args:
         panel: The graphs panel.
@@ -124,9 +124,10 @@ def _time_caption(panel: GraphsPanel) -> str:
 
 
 def toggle_in_view(panel: GraphsPanel, key: str) -> None:
-    """Hide the graph with this `GraphDefinition.key` if it is visible, otherwise show it at the bottom.
+    """Toggle the visibility of the graph with this `GraphDefinition.key`.
 
-    If there is no space, it replaces the last visible graph. The last remaining graph cannot be hidden.
+    A newly shown graph is added at the bottom, or replaces the bottom graph if there is no space. At least one graph
+    always stays visible.
     """
     if _is_in_view(panel, key):
         panel.shown.toggle(key)

@@ -31,7 +31,9 @@ def _values_px(font_px: int) -> list[int]:
 
 
 def table_px(name_px: float, graphs: Sequence[GraphRow], font_px: int) -> int:
-    """Return the width that the legends need. It assumes typical values, so it does not change with each sample.
+    """Return the width that the legends need, in pixels.
+
+    The width is measured with placeholder values, so it does not change with each sample.
 
     Args:
         name_px: The width of the longest line name.
@@ -48,8 +50,8 @@ def table_px(name_px: float, graphs: Sequence[GraphRow], font_px: int) -> int:
 class LegendTable(QTableWidget):
     """Legend that lists the current, typical and peak value of each line in a graph. Populate it with `show_rows`.
 
-    Activating a name emits `isolated` to toggle between that line and all lines. Activating a current or peak value
-    emits `sample_opened`. If some rows do not fit, the header shows how many are visible.
+    Activating a name emits `isolated` to show only that line. Activating the name again restores all lines. Activating
+    a current or peak value emits `sample_opened`. If some rows do not fit, the header shows how many are visible.
     """
 
     isolated = Signal(str, object)

@@ -55,7 +55,8 @@ class MouseOverlay(pg.ViewBox):
     def place(self, at: QPointF) -> tuple[EpochNs, int]:
         """Return (time, lane index) for a point in scene coordinates.
 
-        The top lane has the index 0. Neither value is clamped: the time may be out of view, and the lane may not exist.
+        The top lane has the index 0. Neither value is clamped: the time might be out of view, and the lane might not
+        exist.
         """
         point = self.mapSceneToView(at)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         return round(point.x() * NS), math.floor(point.y())

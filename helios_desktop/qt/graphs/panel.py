@@ -25,7 +25,7 @@ _POINTER_STEPS: Final = 100
 
 
 class GraphsPanel(GraphCanvas):
-    """A `GraphCanvas`, with the same arguments, that responds to the mouse and the keyboard.
+    """A `GraphCanvas` with mouse and keyboard navigation. It takes the same arguments.
 
     A click selects a time, a drag selects a time range, the wheel zooms, and a double click returns to the live view.
     """

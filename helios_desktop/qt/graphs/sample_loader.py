@@ -20,7 +20,7 @@ _MAX_ZOOM: Final = 8
 _PARTS: Final = 50
 """Divisor that limits how often a growing journal is reloaded.
 
-The samples are reloaded once they lag behind the visible range by more than 1/50 of its length.
+The journal is reloaded once more than 1/50 of the visible range lies beyond the loaded samples.
 """
 _NO_END: Final = 2**62
 

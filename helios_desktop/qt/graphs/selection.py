@@ -88,9 +88,9 @@ class GraphSelection:
         self.latencies: dict[str, list[str]] = {}
         """Available statistics by RPC type."""
         self.rpc = ""
-        """RPC type shown in the latency graph: the user's choice, or a default if the source does not report it."""
+        """RPC type shown in the latency graph. Falls back to a default if the user's choice is unavailable."""
         self.statistic = ""
-        """Statistic shown in the latency graph: the user's choice, or a default if the source does not report it."""
+        """Statistic shown in the latency graph. Falls back to a default if the user's choice is unavailable."""
 
     @property
     def titles(self) -> dict[str, str]:

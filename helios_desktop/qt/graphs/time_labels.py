@@ -41,7 +41,7 @@ def time_labels(
 ) -> list[TimeLabel]:
     """Return the axis labels for the current, selected and hovered times.
 
-    Where labels overlap, the later one in that order wins.
+    If labels overlap, only one is kept. The hovered time has the highest priority, followed by the selected time.
 
     Args:
         view: The shared view state.

@@ -32,14 +32,15 @@ LENGTHS_S: Final = (60, 300, 600, 900, 3_600, 21_600, 43_200, 86_400, 604_800, E
 DEFAULT_LENGTH_S: Final = 600
 _LENGTH_TEXTS: Final = {EVERYTHING: "Everything", 86_400: "24\xa0h", 604_800: "7\xa0days"}
 _STEPS_S: Final = (60, 300, 3_600, 21_600, 86_400, 604_800)
-"""Durations through which the sliding window grows as a newly opened cluster accumulates data.
+"""Sliding window durations for a newly opened cluster.
 
-There are only a few, because the graphs visibly rescale at every change of duration.
+The window moves to the next duration as data accumulates. There are few steps, because each one visibly rescales the
+graphs.
 """
 _GROWTH_S: Final = 300
 """Increment by which the `EVERYTHING` range grows."""
 _MARGIN_PX: Final = 4
-"""Padding before the first sample, which the edge of the graph would otherwise hide."""
+"""Padding that keeps the first sample from being hidden by the edge of the graph."""
 _SETTING: Final = "range"
 
 
@@ -93,7 +94,7 @@ class VisibleRange(QObject):
     def limits(self) -> RangeS:
         """Earliest and latest time that the user can select, in epoch seconds.
 
-        For a live cluster, the limits include all data and are at least as far apart as the longest preset duration.
+        For a live cluster, this range covers all data and is never shorter than the longest preset duration.
         """
         if self.recorded is not None:
             return self.recorded
@@ -208,7 +209,9 @@ def length_text(length_s: int) -> str:
 
 
 def range_after_key(key: int, view: RangeS) -> RangeS | None:
-    """Return the time range after a key press: Left and Right pan by a tenth, plus and minus zoom.
+    """Return the time range that results from a key press.
+
+    Left and Right pan by a tenth of the range's length. Plus and Minus zoom in and out.
 
     Args:
         key: A `Qt.Key`.

@@ -64,7 +64,10 @@ class VisibleGraphs(QObject):
         return enlarged_graphs or graphs
 
     def has(self, key: str) -> bool:
-        """Return whether the graph `key`, from `GraphSelection.titles`, is selected, even if it does not fit."""
+        """Return whether a graph is selected, even if it does not fit on the canvas.
+
+        `key` is a key of `GraphSelection.titles`.
+        """
         return key in self.keys
 
     def toggle(self, key: str) -> None:

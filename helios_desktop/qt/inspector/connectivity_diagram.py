@@ -1,4 +1,4 @@
-"""Draw a diagram of the cluster members and the working and failed links between them."""
+"""Draw a diagram that shows which links between cluster members work and which have failed."""
 
 from collections.abc import Sequence
 from math import cos, pi, sin

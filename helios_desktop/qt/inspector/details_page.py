@@ -119,9 +119,10 @@ class DetailsPage(QWidget):
         raise NotImplementedError
 
     def refresh(self) -> None:
-        """Rebuild a visible page with `make_body` if the displayed time, health level, appearance or width has changed.
+        """Rebuild the page with `make_body` if it is visible and out of date.
 
-        In live view, the advancing clock causes only one rebuild per second. Call `redraw` after any other change.
+        Changes to the displayed time, health level, appearance and width are detected. Call `redraw` after any other
+        change. In live view, the advancing clock causes only one rebuild per second.
         """
         view = self._view
         is_waiting = view.is_loading and self._render_key is not None
@@ -176,16 +177,18 @@ class DetailsPage(QWidget):
             is_open: Always show the message expanded.
 
         Returns:
-            A tuple of the link target that toggles the message and the message's HTML, which is "" while collapsed.
+            A (link target, HTML) pair. The link expands or collapses the message. The HTML is "" while the message is
+            collapsed.
         """
         self._messages[key] = text
         shown = "" if key != self.opened and not is_open else message_html(text, _COPY + key, self._view.theme)
         return _RAW + key, shown
 
     def clock_text(self, at_ns: EpochNs) -> str:
-        """Format `at_ns` as `03:12:09`, or as `23 Dec 03:12` if it is not on the view's day.
+        """Format `at_ns` as `03:12:09`, or as `23 Dec 03:12` if it is not today.
 
-        The result is a clock time even if relative times are selected, so that the user can find it in a log.
+        For a recording, "today" is the day on which the recording ends. The result is a clock time even if relative
+        times are selected, so that the user can find it in a log.
         """
         return short_time(at_ns, self._view.end_ns, clock_style(self._view.times))
 
@@ -350,7 +353,10 @@ class DetailsText(QTextBrowser):
             self._focus_link(link)
 
     def _set_margins(self) -> None:
-        """Set the document margins, fitting the scroll bar into the right margin so that it does not shift the text."""
+        """Set the document margins.
+
+        The right margin shrinks by the scroll bar's width, so that the text does not shift when the scroll bar appears.
+        """
         bar_px = self.verticalScrollBar().sizeHint().width() if self.document().size().height() > self.height() else 0
         frame = self.document().rootFrame().frameFormat()
         frame.setMargin(MARGIN)
@@ -478,7 +484,10 @@ def _icon(name: str) -> str:
 
 
 def lines(items: Sequence[DetailLine], label_px: int = 96) -> str:
-    """Return an HTML table with one row per item and a label column `label_px` wide, or "" if there are no items."""
+    """Return an HTML table with one row per item, or "" if there are no items.
+
+    `label_px` is the width of the label column.
+    """
     if not items:
         return ""
     rows = []
@@ -564,7 +573,7 @@ def short_time(at_ns: EpochNs | None, now_ns: EpochNs, times: TimeStyle) -> str:
     Args:
         at_ns: The time to format. None produces "".
         now_ns: The current time. The date is included if `at_ns` is on another day.
-        times: The time format. `TimeStyle.RELATIVE` selects the age.
+        times: The time format. `TimeStyle.RELATIVE` produces the `5 min ago` form.
     """
     if at_ns is None:
         return ""

@@ -77,7 +77,7 @@ _RELATIONS: Final = {
 class EventDetails(DetailsPage):
     """Details page for the selected timeline row, sample or message.
 
-    The page retains the row's event even after it is evicted from the in-memory log.
+    The selected event stays on the page even after being evicted from the in-memory log.
 
     Args:
         view: Provides the current cluster.
@@ -129,7 +129,10 @@ class EventDetails(DetailsPage):
     # Loading
 
     def _follow_row(self, before: NavigationState) -> None:
-        """Start loading the related events, or the sample's source message, when the selected row changes."""
+        """Update the page when the selected row changes.
+
+        For an event, start loading its related events. For a sample, start loading the message that it came from.
+        """
         nav_state = self._view.nav_state
         if (nav_state.row, nav_state.origin) == (before.row, before.origin):
             return

@@ -44,7 +44,7 @@ MAX_REASONS: Final = 16
 _SAMPLE_FRACTIONS: Final = (0.5, 0.75, 0.9, 0.25)
 """Fractions of a past incident's duration at which to look for failed links.
 
-The middle is tried first, because reports near the start or end of the incident may not show the failure.
+The middle is tried first, because reports near the start or end of the incident might not show the failure.
 """
 
 
@@ -218,7 +218,7 @@ class IncidentDetails(DetailsPage):
         )
 
     def _state_during(self, description: IncidentDescription) -> ClusterState | None:
-        """Return a cluster state from during the incident that shows at least one failed link.
+        """Return the cluster state at a point in the incident when at least one link was down.
 
         The first call starts loading the state in the background. Return None while it is loading, or if no such state
         is found.

@@ -55,7 +55,7 @@ from helios_system.tasks import LatestTask, Tasks
 
 MAX_HISTORY: Final = 5
 _TEST_S: Final = 1.0
-"""Time that *Test connection* keeps listening after the first status message, to see which other types arrive."""
+"""Time that *Test connection* waits for other message types after the first status message."""
 _MAX_METRICS: Final = 128
 """Maximum number of metrics to list. A longer list is too slow to lay out every second."""
 

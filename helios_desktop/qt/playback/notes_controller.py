@@ -168,7 +168,8 @@ class NotesController:
 
         Args:
             event: The number of the event to annotate. If it is None or the event was deleted, `span` is used instead.
-            span: A (start, end) tuple, where end is None for a single time. If None, the source's current time is used.
+            span: A (start, end) tuple, where end is None for a single time. If `span` is None, the note is placed at
+                the current time of the monitor or replay.
         """
         self._start(partial(self._add_note, event, span))
 

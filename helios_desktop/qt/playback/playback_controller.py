@@ -171,7 +171,7 @@ class PlaybackController:
         return self._graphs.visible_ns() if is_selected else None
 
     def _last_incident(self) -> IncidentDescription | None:
-        """Describe the incident with the newest fault or outage, if there is one."""
+        """Describe the incident that the most recent fault or outage belongs to, or return None if there is none."""
         view = self._view
         row = max(filter(is_fault_or_outage, view.periods or ()), key=lambda row: row.at_ns, default=None)
         if row is None or row.incident is None:

@@ -137,16 +137,19 @@ def time_span_options(
     description: IncidentDescription | None = None,
     is_shown: bool = True,
 ) -> tuple[TimeSpanOption, ...]:
-    """Return the time ranges to offer for saving. Exactly one is the default.
+    """Return the time ranges to offer for saving.
+
+    Exactly one option is the default. The user's selection takes priority, followed by the incident. Without either,
+    the default is *Last 30 minutes* for a live cluster. For a recording it is *Everything recorded*, because a
+    recording is already trimmed to the period of interest.
 
     Args:
         end_ns: The end time of *Last 5 minutes* and *Last 30 minutes*.
-        selected: Start and end of the range that the user selected, if any. It is the default.
+        selected: Start and end of the range that the user selected, if any.
         view: The visible range of the graphs, or None to omit that option.
         style: The time format.
-        is_opened: Whether the source is a recording. A recording is already trimmed to the period of interest, so
-            *Everything recorded* replaces *Last 30 minutes* as the fallback default.
-        description: An incident whose time range is listed first, or None. It is the default if nothing is selected.
+        is_opened: True for a recording, False for a live cluster.
+        description: An incident whose time range is listed first, or None.
         is_shown: True to label the incident's option *Around this incident*, False for *Around the last incident*.
     """
     style = clock_style(style)

@@ -24,7 +24,7 @@ class SettingsController(QObject):
         window: The parent of the dialog.
         tasks: Task group for sending test alerts.
         names_for: Takes the path of a table-valued setting and returns its allowed keys, mapped to display names.
-        show_error: Shows the problems in the settings file. Called with "" once they are corrected.
+        show_error: Displays the settings file's errors. Called with "" to clear the message once the file is fixed.
     """
 
     opening = Signal()

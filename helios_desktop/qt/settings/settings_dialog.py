@@ -33,7 +33,7 @@ Put = Callable[[tuple[str, ...], Any], None]
 
 
 class SettingRow(QWidget):
-    """Form row for a setting, with a title, description, control and, for non-default values, a reset button.
+    """Form row with a setting's title, description, input control and reset button.
 
     Args:
         setting: The setting to edit.
@@ -54,7 +54,7 @@ class SettingRow(QWidget):
         self._build()
 
     def show_value(self, value: Any) -> None:
-        """Display the setting's `value` in the control, with the reset button if it is not the default."""
+        """Display `value` in the control. The reset button is visible only if `value` differs from the default."""
         self._value = value
         self.control.show(value)
         self.back.setVisible(value != self.setting.default)

@@ -50,13 +50,13 @@ class Card(NamedTuple):
         node: The full node ID.
         symbol: An icon name from `icons.SHAPES`.
         state: The node's role or failure state, as display text.
-        note: Optional text beside the state, giving the start of the node's leadership or the age of its data.
+        note: Optional text beside the state: when the node became leader, or how old its data is.
         values: The values, from left to right.
         cause_parts: Phrases that describe the node's problem or explain why `values` is empty, such as "Not monitored".
             The first is the main message, and the rest are details. May be empty.
         is_lost: Whether the node has stopped participating in the cluster.
         is_past: Whether all data about the node is stale, so that the card shows its last known role.
-        role: The node's role. Unknown for a lost node.
+        role: The node's role. `Role.UNKNOWN` if `is_lost` is set.
         has_problem: Whether the node is participating but needs attention.
         reported: Text giving the arrival time of the status message, or "" if there is none.
     """
@@ -89,7 +89,7 @@ class Card(NamedTuple):
     def brief(self) -> str:
         """Short text about the node for the *All clusters* page.
 
-        This is the node's problem if it has one, otherwise `note`, otherwise its lag. Empty if none is available.
+        Uses the first available of the node's problem, `note` and the replication lag. Empty if all three are missing.
         """
         details = [*self.cause_parts, self.note]
         if self.role is not Role.LEADER:
@@ -132,7 +132,8 @@ def _reported_text(node: NodeState, times: TimeStyle) -> str:
 def _last_known(member: MemberHealth, state: ClusterState) -> tuple[Role, str]:
     """Return a member's last known role and its display text, such as `was leader`.
 
-    The role is `Role.UNKNOWN` if the member was last known not to be participating in the cluster.
+    If the member had already stopped participating in the cluster, the role is `Role.UNKNOWN`. The text then describes
+    the failure, such as `was not responding`.
     """
     for span in reversed(state.role_spans.get(member.id, ())):
         if span.role is None:
@@ -162,7 +163,10 @@ def _with_error(card: Card, state: ClusterState, now_ns: int) -> Card:
 
 
 def _with_finding(card: Card, member: MemberHealth, health: ClusterHealth) -> Card:
-    """Add the health finding, if any, to the card of a member that has not dropped out of the cluster."""
+    """Return `card` with the member's health finding, if any, as its `cause_parts`.
+
+    The member must not be lost. Its state can be unknown.
+    """
     if not member.label:
         return card
     for finding in health.findings:
@@ -188,7 +192,7 @@ def _lost_card(member: MemberHealth, state: ClusterState, health: ClusterHealth,
 
 
 def _card(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> Card:
-    """Build the card for a member that has not dropped out of the cluster."""
+    """Build the card for a member that is still participating in the cluster or whose state is unknown."""
     node = state.nodes[member.id]
     is_past = member.is_unknown
     is_old = (is_past or node.is_stale) and off_since_ns(state, Topic.STATUS) is None

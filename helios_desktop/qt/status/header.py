@@ -65,7 +65,10 @@ RECORDER_NOT_MUTED: Final = "Only this program is muted: the recorder still send
 _MINUTE_NS: Final = 60 * NS
 _DATE_FROM_PX: Final = 1_100
 _LABELS_FROM_PX: Final = 860
-"""Minimum width for text labels. Narrower windows use icons to leave space for timestamps."""
+"""Minimum header width at which buttons show text labels.
+
+Below this width they show only icons, to leave space for timestamps.
+"""
 _LOST: Final = "Lost the connection to"
 _BAD_LEVELS: Final = (Health.DEGRADED, Health.CRITICAL)
 _LEVELS_WITH_FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
@@ -75,7 +78,7 @@ _LEVELS_WITH_FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
 class Header(QFrame):
     """Top bar and health headline, coloured by health level. The height does not change with the health.
 
-    The owner must connect the navigation and connection buttons, such as `why`, `reconnect` and `log_in`.
+    Buttons such as `why`, `reconnect` and `log_in` do nothing until the caller connects their `clicked` signals.
 
     Args:
         view: The shared view state.
@@ -511,6 +514,9 @@ def _at_last_report(state: ClusterState, times: TimeStyle) -> str:
 
 
 def label_of(source: ClusterSource) -> str:
-    """Return the label for the badge and window title, such as `PROD` or `DEMO RECORDING`. May be empty."""
+    """Return the environment label, such as `PROD`, for the header badge and the window title.
+
+    Simulated data is labelled `DEMO`. For a replay, `RECORDING` is appended. The result is "" if no label applies.
+    """
     environment = environment_of(source)
     return f"{environment} RECORDING".lstrip() if isinstance(source, Replay) else environment

@@ -119,10 +119,10 @@ class NodeCards(QWidget):
 
 
 def _blank(card: Card, reason: str) -> Card:
-    """Return a placeholder version of `card` for a time without data, showing `reason` instead of the node's state.
+    """Return a placeholder copy of `card` that shows `reason` instead of the node's state.
 
-    The stale flags are cleared to avoid restyling the widget twice: once for the placeholder, and once more when the
-    data arrives.
+    Used when there is no data for the displayed time. `is_past` and `is_old` are cleared. Otherwise the widget would be
+    restyled for the placeholder, and again when the data arrives.
     """
     values = tuple(value._replace(is_old=False) for value in card.values)
     return card._replace(state=reason, is_past=False, values=values)
@@ -147,7 +147,10 @@ def _fitting_labels(cards: Sequence[Card], available_px: int) -> set[str]:
 
 
 class _Value(QWidget):
-    """A label with a value below it. `link` replaces the value while its subscription is off."""
+    """One column of a node card: a label with a value below it.
+
+    While the value's subscription is turned off, a link to the subscriptions is shown in place of the value.
+    """
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
@@ -173,7 +176,8 @@ class NodeCard(RowButton):
 
     Attributes:
         card: The shown contents.
-        links: One link per value column, which replaces the value while its subscription is turned off.
+        links: Buttons that open the subscriptions, one per value. Each is visible only while the value's subscription
+            is turned off.
     """
 
     def __init__(self, view: ViewContext) -> None:

@@ -76,7 +76,7 @@ LEVEL_SYMBOLS: Final = {
 
 @lru_cache(maxsize=512)
 def symbol_pixmap(name: str, colour: str, size_px: float, ratio: float) -> QPixmap:
-    """Return a symbol on a transparent background. The result is cached, so do not paint on it.
+    """Render an icon on a transparent background. The pixmap is cached, so do not paint on it.
 
     Args:
         name: A key of `SHAPES`.
@@ -85,7 +85,7 @@ def symbol_pixmap(name: str, colour: str, size_px: float, ratio: float) -> QPixm
         ratio: The device pixel ratio of the screen.
 
     Raises:
-        KeyError: There is no symbol of this name.
+        KeyError: The name is not in `SHAPES`.
     """
     drawing = f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">{SHAPES[name]}</svg>'
     renderer = QSvgRenderer(QByteArray(drawing.replace("currentColor", colour).encode()))

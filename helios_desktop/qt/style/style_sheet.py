@@ -1,6 +1,7 @@
 """Qt style sheet, with its spacing and font size constants.
 
-Rules select by class, or by the properties `kind` and `health`. Change those with `show_kind` and `show_health`.
+Selectors match a widget's class or its `kind` and `health` properties. Set these properties with `show_kind` and
+`show_health`.
 """
 
 from string import Template
@@ -237,7 +238,9 @@ QWidget[health="critical"] ToolButton[kind="primary"] { background: ${text}; col
 
 
 def header_sheet(px: int) -> str:
-    """Return the style sheet for a compact `QHeaderView`, whose sections would ignore `setFont`.
+    """Return the style sheet for a compact `QHeaderView`.
+
+    The font size must be set in a style sheet, because header sections ignore `setFont`.
 
     Args:
         px: The font size in pixels, before scaling with the system's font.

@@ -1,7 +1,7 @@
 """Colours and fonts of the light and dark themes. Widgets never define their own colours.
 
-Amber and red are reserved for problems, and the accent colour marks the leader and the keyboard focus. State is never
-conveyed by colour alone, but also by a symbol and text.
+Amber and red are reserved for problems, and the accent colour marks the leader and the keyboard focus. A colour that
+conveys state is always accompanied by a symbol and text.
 """
 
 from dataclasses import dataclass
@@ -38,7 +38,7 @@ BADGES: Final = {
 TILE: Final = QColor("#16202c")
 """Background colour of the app icon and the tray icon.
 
-It contrasts with a light desktop panel behind the icon, and with the dark theme's status colours drawn on top.
+It is dark enough to stand out on a light taskbar. The dark theme's status colours are legible on top of it.
 """
 _EQUAL_CONTRAST: Final = 0.179
 """Background luminance at which black and white text have equal WCAG contrast."""
@@ -285,7 +285,10 @@ def ui_font(px: int = BODY, weight: QFont.Weight = QFont.Weight.Normal) -> QFont
 
 @cache
 def _shared_font(px: int, weight: QFont.Weight) -> QFont:
-    """Return a cached font. Copying it avoids the font database lookup that each new `QFont` requires."""
+    """Return the cached proportional font for a size and weight.
+
+    Copying a cached font avoids the font database lookup that each new `QFont` requires.
+    """
     # Inter lacks ✕ and ◌, which the monospaced font has.
     font = QFont([UI_FAMILY, MONO_FAMILY])
     font.setPixelSize(px)
@@ -296,12 +299,12 @@ def _shared_font(px: int, weight: QFont.Weight) -> QFont:
 
 
 def load_fonts() -> None:
-    """Load the bundled fonts. Call it once, after the QApplication and before any widget is created.
+    """Load the bundled fonts and set the application's default font.
 
-    Existing widgets would keep the system font.
+    Call this once, right after creating the QApplication. Widgets created before the call keep the system font.
 
     Raises:
-        RuntimeError: A font cannot be loaded. Without it, every glyph may be an empty box.
+        RuntimeError: A font cannot be loaded. This is fatal because text could otherwise render as empty boxes.
     """
     folder = files("helios_resources") / "fonts"
     for name in _FONT_FILES:
@@ -329,7 +332,7 @@ def apply_colours(app: QApplication, theme: Theme) -> None:
 def apply_style_sheet(window: QWidget, theme: Theme) -> None:
     """Apply the theme's style sheet to a window. Call it after the child widgets have been created.
 
-    Custom-painted widgets also need their own `set_theme`.
+    For custom-painted widgets, also call their `set_theme` method.
     """
     sheet = style_sheet(**vars(theme))
     if sheet != window.styleSheet():

@@ -35,7 +35,9 @@ _UPDATE_MS: Final = 1_000
 
 
 class TopicSwitch(Switch):
-    """Subscription switch for one topic, with its name and description. The owner connects its signals.
+    """Subscription switch for one topic, with its name and description.
+
+    The caller must connect the switch's signals to change the subscription.
 
     Attributes:
         traffic: The text last passed to `show_traffic`, such as `12 per minute`.
@@ -169,7 +171,10 @@ class SubscriptionsButton(ToolButton):
 
     @property
     def monitor(self) -> Monitor | None:
-        """The displayed cluster's monitor, or None unless it is live and all its servers support subscriptions."""
+        """The displayed cluster's live monitor.
+
+        None if no live cluster is displayed, or if any of its servers lacks subscription support.
+        """
         source = self._view.live
         if source is None:
             return None
@@ -180,9 +185,9 @@ class SubscriptionsButton(ToolButton):
 
     @property
     def topics(self) -> frozenset[Topic]:
-        """The topics that the displayed cluster is subscribed to.
+        """The topics that the monitor is subscribed to.
 
-        All topics count as subscribed if `monitor` is None or receives its data through a recorder.
+        Contains every topic if `monitor` is None or if a recorder relays the data.
         """
         monitor = self.monitor
         return ALL_TOPICS if monitor is None or monitor.is_relayed else monitor.topics

@@ -28,7 +28,8 @@ _TIPS: Final = {
 class Chips(QWidget):
     """One toggle button per kind of timeline row, labelled with its row count.
 
-    Rare kinds, kinds without rows and chips that do not fit go into the overflow menu (`more`).
+    Each kind in `CHIP_KINDS` is shown as a chip if it has rows. Checked kinds are shown too. The overflow menu (`more`)
+    lists the remaining kinds and any chips that do not fit.
     """
 
     changed = Signal()

@@ -48,7 +48,7 @@ class ExportDialog(BaseSaveDialog):
     Args:
         view: The shared view state, which provides the source and remembers the last folder and format.
         tasks: The task group for counting, previewing and writing.
-        query: The default scope. The dialog also offers this query without its time range, and all rows.
+        query: The rows to export by default. The user can also drop the query's time range or export all rows.
         parent: The parent widget.
         selected_rows: The timeline selection, offered as *Selected rows* unless it is empty.
 

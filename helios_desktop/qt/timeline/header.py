@@ -34,7 +34,8 @@ _LABELS_FROM_PX: Final = 1_060
 class _FilterField(QLineEdit):
     """Text field for the timeline filter.
 
-    Down and Enter leave the field. Escape clears it, or leaves it if it is already empty.
+    The Down and Enter keys emit `left` to move the focus away. Escape clears the text, or emits `left` if the field is
+    already empty.
     """
 
     left = Signal()
@@ -78,7 +79,7 @@ class TimelineHeader(QWidget):
 
     Args:
         view: The shared view state.
-        data_range_s: A function that returns the data's time range, used to resolve times without a date.
+        data_range_s: Returns the data's time range. Used to infer the date when the user types only a time of day.
 
     Attributes:
         filter: The last valid filter in the search field. Set it with `choose`.
@@ -90,7 +91,7 @@ class TimelineHeader(QWidget):
     left = Signal()
     """Emitted when the user leaves the search field with Down, Enter or Escape. The owner should focus the list."""
     faults_chosen = Signal()
-    """Emitted when the checked chips change and include outages or faults."""
+    """Emitted after any change to the chips that leaves the outage or fault chip checked."""
 
     def __init__(self, view: ViewContext, data_range_s: Callable[[], RangeS]) -> None:
         super().__init__()
@@ -130,7 +131,7 @@ class TimelineHeader(QWidget):
     def applied_filter(self) -> EventFilter:
         """The filter in effect.
 
-        Normally equal to `filter`. While a node's details page is open, it matches only that node's rows.
+        Normally equal to `filter`. While a node's details page is open, that node replaces any nodes named in `filter`.
         """
         if self._view.node is None:
             return self.filter
@@ -142,7 +143,7 @@ class TimelineHeader(QWidget):
         self.chips.choose()
 
     def choose(self, event_filter: EventFilter) -> None:
-        """Apply a filter, and write it into the search field. Emit `changed` if it differs from the current filter."""
+        """Apply a filter and show it in the search field. `changed` is emitted only if the filter has changed."""
         self._typing_timer.stop()
         self.search.setText(filter_text(event_filter, self._view.times))
         self._apply(event_filter)
@@ -198,7 +199,7 @@ class TimelineHeader(QWidget):
             self.show_message(text)
 
     def show_new_incidents(self, count: int) -> None:
-        """Show the unseen incident count on its button, such as `3 new`. A count of 0 hides the button."""
+        """Show the number of unseen incidents on `unseen_button`, such as `3 new`. A count of 0 hides the button."""
         self.unseen_button.show_parts(f"{count_text(count)} new", "warning")
         self.unseen_button.setAccessibleName(count_text(count, "new incident"))
         show_tip(self.unseen_button, self.unseen_button.accessibleName())

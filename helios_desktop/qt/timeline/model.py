@@ -65,7 +65,10 @@ class TimelineModel(QAbstractListModel):
         """Mapping from line key to index."""
 
     def show(self, groups: Sequence[RowGroup]) -> None:
-        """Replace all lines with `groups`, newest first, as from `group_repeats`. Expanded groups stay expanded."""
+        """Replace all lines with `groups`. Expanded groups stay expanded.
+
+        `groups` must be ordered newest first, as returned by `group_repeats`.
+        """
         self._groups = groups
         # Deduplicate the lines, because setting the clock back can repeat a day heading.
         lines_by_key = {line.key: line for line in self._lines()}

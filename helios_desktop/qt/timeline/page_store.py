@@ -49,7 +49,10 @@ class PageStore(QObject):
     """
 
     query_needed = Signal()
-    """Emitted when the owner must reload its query, after a source is opened or the `postpone` delay expires."""
+    """Emitted to request a `load` call with the current query.
+
+    This happens when a source is opened and when the `postpone` delay expires.
+    """
     periodic_counted = Signal()
     """Emitted when the periodic messages have been counted, which happens separately after the page has loaded."""
     failed = Signal(object)
@@ -133,7 +136,10 @@ class PageStore(QObject):
         return at_ns >= rows[0].at_ns or (self.page.has_older and at_ns <= rows[-1].at_ns)
 
     def needs_refresh(self, query: Query) -> bool:
-        """Return whether the page is valid but may be stale, because the source is live or the query changed."""
+        """Return True if the page may be stale because the source is live or the query has changed.
+
+        Always False while a load is pending or `is_valid` is False.
+        """
         if self.is_loading or not self.is_valid:
             return False
         return self._origin.live is not None or query != self._last_query
@@ -141,7 +147,8 @@ class PageStore(QObject):
     def counts(self, query: Query) -> dict[RowKind, int | None]:
         """Return the number of matching rows for each kind.
 
-        Kinds that are still being counted are omitted. The value is None for a kind that will not be counted.
+        Kinds that are still being counted are omitted. The value for periodic messages is None if they will not be
+        counted. This happens if the query does not list them and filters by more than a time range.
         """
         counts: dict[RowKind, int | None] = {}
         if self.is_valid:

@@ -168,7 +168,7 @@ class TimelinePanel(QWidget):
             self.reload()
 
     def reload(self) -> None:
-        """Reload the whole timeline. Call this after older history has been added before the first event."""
+        """Reopen the source and reload the whole timeline. Call this after older history has been prepended."""
         if self._store.read_error:
             self.header.show_message("")
         self._store.open()
@@ -176,8 +176,8 @@ class TimelinePanel(QWidget):
     def refresh(self) -> None:
         """Start loading new rows in the background. Call this periodically.
 
-        A hidden panel loads nothing unless the user has selected a past time. In that case, the window's header needs
-        the rows to describe the cluster's health at that time.
+        A hidden panel loads rows only while a past time is selected. The window's header needs those rows to describe
+        the cluster's health at that time.
         """
         if not self.isVisible() and self._view.navigator.selected is None:
             return
@@ -193,7 +193,8 @@ class TimelinePanel(QWidget):
 
         Args:
             at_ns: The time to scroll to.
-            is_wanted: The first loaded row for which this returns True is selected.
+            is_wanted: Predicate for the row to select. If a loaded row matches, the list scrolls to the first match
+                instead of `at_ns`.
         """
 
         def show() -> None:

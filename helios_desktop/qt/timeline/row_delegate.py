@@ -40,7 +40,7 @@ class RowDelegate(QStyledItemDelegate):
 
     Attributes:
         pointed: The key of the line to highlight while the user hovers over a graph, or None.
-        columns: The column widths, or None unless the timeline is enlarged.
+        columns: The column widths, or None if the timeline is not enlarged.
     """
 
     def __init__(self, view: ViewContext, model: TimelineModel) -> None:

@@ -103,10 +103,12 @@ class RowList(QListView):
         return f"{count_text(count, 'row')} over {duration_text(max(times_ns) - min(times_ns))}"
 
     def select(self, is_wanted: Callable[[Row], bool]) -> bool:
-        """Select the first row that satisfies `is_wanted`, and expand its group, without emitting `opened`.
+        """Select the first row that satisfies `is_wanted`, and scroll to it.
+
+        The row's group is expanded if necessary. `opened` is not emitted.
 
         Returns:
-            Whether such a row is listed.
+            True if a row matched.
         """
         for line in self._model.lines:
             if line.heading:
@@ -257,7 +259,7 @@ class RowList(QListView):
             super().focusInEvent(event)
 
     def mousePressEvent(self, event: QMouseEvent) -> None:
-        """Open the clicked row, or only update the selection for a right click or a click with modifiers."""
+        """Open the clicked row. A right click, or a click with a modifier key, only changes the selection."""
         line = self._pressed_line(event)
         if line is None:
             return

@@ -38,8 +38,8 @@ _NOT_IN_NAMES: Final = re.compile(r"[^\w.-]+")
 Write = Callable[[Path, Progress], str]
 """Callable that writes a file in a worker thread and returns a confirmation message.
 
-It must report progress and check for cancellation. It may raise `CancelledError`, or `ExportError` or `RecordingError`
-with a user-facing message.
+It must report progress and check for cancellation. It raises `CancelledError` or `ExportCancelled` if cancelled. On
+failure, it raises `ExportError` or `RecordingError` with a user-facing message.
 """
 
 
@@ -80,7 +80,7 @@ class BaseSaveDialog(ModalDialog):
         self._browse = make_button("Choose…", self.choose_file)
 
     def reject(self) -> None:
-        """Cancel the write in progress, or close the dialog if there is none."""
+        """Cancel the write if one is in progress. Otherwise, close the dialog."""
         if self.is_writing:
             self._is_cancelled = True
         else:
@@ -235,9 +235,9 @@ def default_path(source: ClusterSource, suffix: str, last_folder: str = "") -> P
     """Return an unused path to suggest for a new file, such as `prod-2025-12-29-0310.csv`.
 
     Args:
-        source: Supplies the name of the cluster and the time, which is written as local time.
+        source: Supplies the cluster name and the timestamp for the file name. The timestamp is in local time.
         suffix: The file extension, with its dot.
-        last_folder: The preferred folder. If it is "" or missing, `default_folder` chooses another.
+        last_folder: The preferred folder. If it is "" or does not exist, `default_folder` chooses another.
     """
     folder = default_folder(last_folder)
     name = _NOT_IN_NAMES.sub("-", source.config.name).strip("-.") or "helios"

@@ -29,7 +29,8 @@ class ToolButton(QToolButton):
         text: Plain text, without a mnemonic.
         symbol: A name from `icons.SHAPES`, or "" for no icon.
         kind: The style sheet variant. The default has no background.
-        opens: Whether to show a menu arrow. The owner opens the menu, because `setMenu` would run a nested event loop.
+        opens: Whether to show a menu arrow. The caller must open the menu itself, because `setMenu` would run a nested
+            event loop.
     """
 
     def __init__(

@@ -107,7 +107,8 @@ def dropped_files(data: QMimeData) -> list[Path]:
 async def show_dialog(dialog: QDialog) -> int:
     """Open a modal dialog, wait until it closes, and return its result, usually a `QDialog.DialogCode`.
 
-    `dialog.exec()` in a coroutine would block all other tasks. If this coroutine is cancelled, the dialog closes.
+    Use this instead of `dialog.exec()`, which would block all other tasks. If this coroutine is cancelled, the dialog
+    closes.
     """
     finished: asyncio.Future[int] = asyncio.get_running_loop().create_future()
 
@@ -132,7 +133,7 @@ class Dialog(QDialog):
         title: The dialog title.
         parent: The parent widget.
         width: `NARROW`, `MEDIUM` or `WIDE`.
-        height: The height in pixels, for a body that handles its own scrolling, or 0 to fit the content.
+        height: The height in pixels, or 0 to fit the content. If nonzero, the body must handle its own scrolling.
     """
 
     def __init__(self, title: str, parent: QWidget | None, width: int = WIDE, height: int = 0) -> None:
@@ -190,7 +191,7 @@ class ModalDialog(Dialog):
         title: The dialog title.
         parent: The parent widget, whose window is blocked.
         width: The width in pixels, usually `NARROW`, `MEDIUM` or `WIDE`.
-        height: The height in pixels, for a body that handles its own scrolling, or 0 to fit the content.
+        height: The height in pixels, or 0 to fit the content. If nonzero, the body must handle its own scrolling.
     """
 
     def __init__(self, title: str, parent: QWidget | None, width: int = WIDE, height: int = 0) -> None:
@@ -253,7 +254,10 @@ class DialogTable(QTableView):
         model.rowsInserted.connect(self._select_first)
 
     def _select_first(self) -> None:
-        """Ensure that a row is selected while the table has the focus, since the selection is its focus indicator."""
+        """Select the current or first row if the table has the focus but no selection.
+
+        Without a selected row, the user could not see that the table has the focus.
+        """
         if self.hasFocus() and not self.selectionModel().hasSelection():
             self.selectRow(max(0, self.currentIndex().row()))
 

@@ -163,7 +163,7 @@ class NumberField(QDoubleSpinBox):
         self.setLocale(QLocale.c())
 
     def validate(self, input: str, pos: int) -> tuple[QValidator.State, str, int]:
-        """Accept all digits and separators as intermediate input.
+        """Let the user type any digits and decimal separators, even if the text is not yet a valid value.
 
         By default, Qt drops invalid keystrokes, which could turn 1.5 into 15. If the final text is invalid, the field
         reverts to its previous value.

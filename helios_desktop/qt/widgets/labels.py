@@ -54,7 +54,7 @@ class ElidedLabel(QLabel):
         return self.fontMetrics().horizontalAdvance(self.text()) > self.contentsRect().width()
 
     def sizeHint(self) -> QSize:
-        """Return a size hint with the height of the label's font, even if the text needs a fallback font."""
+        """Return the preferred size. The height depends only on the label's own font, not on fallback fonts."""
         return QSize(
             max(super().sizeHint().width(), self.fontMetrics().horizontalAdvance(self.text())),
             self.fontMetrics().height(),
@@ -131,7 +131,10 @@ class Symbol(QLabel):
 
 
 class Badge(QLabel):
-    """A small framed label for a word such as PROD or DEMO. Use `show_text`: `setText` alone draws no frame."""
+    """A small framed label for a word such as PROD or DEMO.
+
+    Set the text with `show_text`, because `setText` does not apply the frame.
+    """
 
     def __init__(self) -> None:
         super().__init__(textFormat=Qt.TextFormat.PlainText, indent=0)
@@ -157,7 +160,7 @@ class Badge(QLabel):
 
 
 def show_font(label: QWidget, px: int, weight: QFont.Weight = QFont.Weight.Normal) -> None:
-    """Set the label's font to `ui_font(px, weight)` if its size or weight differs."""
+    """Set the label's font to `ui_font(px, weight)`, unless it already has that size and weight."""
     if (label.font().pixelSize(), label.font().weight()) != (scaled(px), weight):
         label.setFont(ui_font(px, weight))
 
@@ -189,7 +192,7 @@ def show_text(label: QLabel, text: str) -> None:
 
 
 def _set_text(label: QLabel, text: str) -> None:
-    """Set the label's text, triggering a relayout only if its size changes.
+    """Set the label's text, triggering a relayout only if the label's size changes.
 
     `QLabel.setText` always requests a relayout, which propagates to the window and repaints half of it. For a label
     that shows an elapsed time, this would happen every second. Qt ignores such requests from hidden widgets, so the
@@ -215,7 +218,7 @@ def _layout_size(label: QLabel) -> tuple[int, int, int]:
 
 
 def show_kind(widget: QWidget, kind: str) -> None:
-    """Set the widget's `kind` property, by which the style sheet selects its rules, and restyle the widget.
+    """Switch a widget to another style sheet variant by setting its `kind` property.
 
     Args:
         widget: The widget to restyle.
@@ -245,8 +248,13 @@ def show_tip(widget: QWidget, text: str) -> None:
 def _update_elision_tip(widget: QWidget, before: str, line: str) -> str:
     """Set the tooltip to `line`, unless the widget has a custom tooltip.
 
-    Return the new tooltip, or "" if it was left unchanged. Pass this result as `before` in the next call, which uses it
-    to detect whether other code has set a custom tooltip.
+    Args:
+        widget: The widget to update.
+        before: The result of the previous call. A tooltip that differs from this value is considered custom.
+        line: The tooltip text.
+
+    Returns:
+        The new tooltip, or "" if a custom tooltip was kept.
     """
     if widget.toolTip() != before:
         return ""

@@ -61,7 +61,7 @@ def measure_text(text: str, px: int = BODY, weight: QFont.Weight = QFont.Weight.
 
 
 def fitting_size(text: str, width: float, *sizes_px: int, weight: QFont.Weight = QFont.Weight.Normal) -> int:
-    """Return the first font size at which `text` fits, falling back to the last size.
+    """Return the largest of `sizes_px` at which `text` fits, or the smallest if it never fits.
 
     Args:
         text: One line of plain text.
@@ -142,7 +142,10 @@ def round_axis_top(value: float) -> float:
 
 
 def environment_colours(colour: str) -> tuple[QColor, QColor]:
-    """Return the background colour and a contrasting text colour for an environment label, given `#rrggbb`."""
+    """Return an environment label's `(background, text)` colours.
+
+    `colour` is the background, as `#rrggbb`. The text is black or white, whichever contrasts more.
+    """
     return QColor(colour), text_colour_on(QColor(colour))
 
 

@@ -46,9 +46,10 @@ class ProgressDialog(ModalDialog):
         super().reject()
 
     async def run(self, work: Callable[[Progress], T], should_stop: IsCancelled) -> T:
-        """Run `work` in a thread, return its result, and delete the dialog. The dialog only opens after `DELAY_MS`.
+        """Run `work` in a thread and return its result.
 
-        Cancelling only asks `work` to stop. Exceptions from `work` propagate.
+        The dialog appears only if the job takes longer than `DELAY_MS`. It is deleted when the job ends. Cancellation
+        is cooperative, so `work` may not stop immediately. Exceptions from `work` propagate.
 
         Args:
             work: The job. Receives a callback for reporting progress from 0 to 1.

@@ -411,7 +411,10 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
 
 
 def _current_commits(source: ClusterSource, *, is_stopped: bool) -> float | None:
-    """Return the current commit rate in entries per second, or None if unknown."""
+    """Return the current commit rate in entries per second, or None if unknown.
+
+    `is_stopped` means that the cluster's writes have stopped, in which case the rate is 0.
+    """
     if is_stopped:
         return 0.0
     series = source.series.get(_COMMITS)

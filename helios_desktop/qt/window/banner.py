@@ -50,13 +50,17 @@ _MIN_SINGLE_ROW_PX: Final = 1_000
 class Banner(QFrame):
     """A row that shows one error, connection problem or confirmation, with buttons for the next step.
 
-    The banner is hidden if there is nothing to report, or if the header already shows the problem. Retrying a
-    connection does not change the text. The owner must connect the buttons `reconnect`, `log_in`, `edit` and
-    `save_as_new`.
+    The banner is hidden if there is nothing to report, or if the header already shows the problem. A connection
+    problem's text stays the same during reconnection attempts.
+
+    The caller must connect the `clicked` signals of `reconnect`, `log_in`, `edit` and `save_as_new`.
     """
 
     gateways_changed = Signal(str, str)
-    """Emitted with `(addresses, "")` to add the gateways that the user typed, or `("", name)` to remove a gateway."""
+    """Emitted when the user adds or removes gateways.
+
+    The arguments are the addresses to add and the name of the gateway to remove. The unused argument is "".
+    """
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
@@ -261,13 +265,13 @@ class Banner(QFrame):
         self._details = _details(problem, self._view.end_ns)
 
     def _show_offer(self, monitor: Monitor) -> bool:
-        """Show the first applicable suggestion, and return whether one was shown."""
+        """Suggest a change to the cluster's configuration, such as adding a gateway. Return True if one is shown."""
         return self._warn_of_other_cluster(monitor) or self._ask_for_gateways(monitor) or self._offer_to_drop(monitor)
 
     def _warn_of_other_cluster(self, monitor: Monitor) -> bool:
-        """Warn that the addresses may now lead to a different cluster, and offer to save it as a new cluster.
+        """Warn if the configured addresses seem to point to a different cluster than before.
 
-        Return whether the warning is shown.
+        The warning includes a button for saving a new cluster. Return True if the warning is shown.
         """
         identity_warning = monitor.identity_warning
         if identity_warning is None or identity_warning in self._dismissed_identity_warnings:

@@ -63,7 +63,8 @@ class NodeFault(NamedTuple):
 class DemoPanel(QWidget):
     """Side panel page that injects faults into the embedded demo gateway.
 
-    A fault stays active until its button is clicked again, and the button shows the elapsed time.
+    A fault stays active until its button is clicked again. Meanwhile, the button shows how long the fault has been
+    active.
 
     Args:
         view: Provides the cluster state and access to the demo.

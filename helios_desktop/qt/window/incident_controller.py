@@ -30,7 +30,10 @@ class IncidentController:
         view.appearance_changed.connect(self._update)
 
     def refresh(self) -> None:
-        """Update the description of an ongoing incident, once per second or if the headline changes."""
+        """Update the incident description on the *Why?* page.
+
+        Updates are limited to one per second, unless the headline or the number of elections changes.
+        """
         view = self._view
         refresh_key = self._side.is_open("why") and (view.end_ns // NS, view.health.headline, len(view.elections))
         if refresh_key != self._refresh_key:

@@ -95,7 +95,7 @@ def max_lanes_height(height: int, dimensions: Dimensions | None = None) -> int:
 
     Args:
         height: The available height in pixels.
-        dimensions: The layout sizes used to also reserve a few timeline rows, or None to reserve no timeline space.
+        dimensions: The layout sizes. If given, space for a few timeline rows is reserved as well.
     """
     if dimensions is not None:
         height -= _chips_px(dimensions) + _ROWS_BELOW_LANES * dimensions.row
@@ -134,7 +134,7 @@ def extra_spacing(height: int) -> int:
 def default_graphs_px(available_px: int, dimensions: Dimensions) -> int:
     """Return the part of the available height that is allocated to graphs by default.
 
-    The result is independent of the graph count, so that adding a graph does not move the metric list.
+    The result is independent of the graph count, so that adding a graph does not move the list of additional graphs.
     """
     return graphs_px(*share_height(available_px, DEFAULT_GRAPH_COUNT, dimensions))
 
@@ -169,7 +169,8 @@ def save_geometry(settings: QSettings, window: QMainWindow) -> None:
 def restore_geometry(settings: QSettings, window: QMainWindow) -> None:
     """Restore the window position and size stored by `save_geometry`.
 
-    If no geometry of the current layout version is stored, the window gets the default size, fitted to the screen.
+    Geometry saved with a different `_VERSION` is ignored. Without usable geometry, the window gets the default size,
+    limited to the screen.
     """
     resize_to_screen(window, *SIZE)
     geometry = settings.value("geometry")
@@ -178,9 +179,10 @@ def restore_geometry(settings: QSettings, window: QMainWindow) -> None:
 
 
 def tab_stops(parts: Sequence[QWidget]) -> list[QWidget]:
-    """Return the focusable widgets in tab order: in the order of `parts`, then in reading order within each part.
+    """Return the focusable widgets of the visible `parts`, in tab order.
 
-    This replaces Qt's default tab order, which follows widget creation order.
+    Parts are visited in the order given, and each part's widgets in reading order. Qt's default would follow the order
+    in which the widgets were created.
     """
     return [stop for part in parts if part.isVisible() for stop in _by_line(part)]
 

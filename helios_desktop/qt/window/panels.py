@@ -160,7 +160,12 @@ class Panels(QWidget):
             yield from time_entries(query, data_ns, self.charts.pin_at, self._view.times)
 
     def show_alert_counts(self, *, unseen: int, elsewhere: int) -> None:
-        """Display the number of unseen incidents in this cluster and of open alerts in other clusters."""
+        """Update the incident and alert counts in the headers.
+
+        Args:
+            unseen: The number of this cluster's incidents that the user has not seen.
+            elsewhere: The number of open alerts in other clusters.
+        """
         self.timeline.header.show_new_incidents(unseen)
         self.header.set_alerts_elsewhere(elsewhere)
 
@@ -203,7 +208,7 @@ class Panels(QWidget):
         self.timeline.scroll_to(message.received_ns, lambda row: (row.at_ns, row.observer, row.kind) == origin)
 
     def add_actions(self, commands: Commands) -> None:
-        """Add *Incident report*, *Copy as text* and *Add a note* to the *Why?* page and event details. Call it once.
+        """Add the report, copy and note buttons to the *Why?* page and the details page. Call only once.
 
         Also set the tooltips of the timeline's search field and *Enlarge* button from their actions.
 
@@ -220,10 +225,13 @@ class Panels(QWidget):
     def _show_connection(self) -> None:
         """Handle a click on the header's connection status button.
 
-        If a connection has a problem, open the details of the worst affected node. Otherwise, open the last
-        unrecognized server message, or the leader's details if there is no such message.
+        In the live view, open the first of these that exists:
 
-        While the user views history, navigate back instead, because the button describes the live state.
+        1. The details of the node with the worst connection problem.
+        2. The last unrecognized server message.
+        3. The leader's details.
+
+        In the history view, navigate back instead, because the button describes the live state.
         """
         view = self._view
         if not view.is_present:

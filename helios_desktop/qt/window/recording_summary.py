@@ -16,7 +16,7 @@ from helios_desktop.qt.widgets.heading import Headline
 from helios_protocol.timestamps import NS
 
 _SPIKE_RATIO: Final = 10
-"""Minimum ratio of the peak to the typical value that counts as a spike."""
+"""Minimum ratio of peak latency to typical latency for the peak to count as a spike."""
 _HINT: Final = "The cards show the end; click a graph for another time."
 
 
@@ -48,10 +48,10 @@ def peak_of(graph: GraphRow) -> Peak:
 
 
 def summarize(counts: Mapping[RowKind, int], page: Page, peak: Peak, length_ns: int) -> Headline:
-    """Return a headline that summarizes a recording, with secondary facts in its explanation.
+    """Return the headline and explanatory line that summarize a recording.
 
-    The headline reports the outages or the worst incident. If there is no notable incident, it falls back to a data
-    gap, then to a latency spike, and finally to the event counts.
+    The headline reports the most important fact. From highest to lowest priority, the candidates are outages or the
+    worst incident, a data gap, a latency spike, and the event counts. The remaining facts go into the explanation.
 
     Args:
         counts: The number of rows per kind in the whole timeline.

@@ -21,7 +21,10 @@ MIN_PX: Final = 296
 _MAX_SHARE: Final = 0.6
 """Maximum panel width as a fraction of the window width."""
 _MIN_CONTENT_PX: Final = 560
-"""Minimum width of the main content. If the window is too narrow for both, the panel replaces the content."""
+"""Minimum width of the main content beside the side panel.
+
+If less space would remain, the content is hidden while the panel is open.
+"""
 _SETTING: Final = "inspector/width"
 
 
@@ -33,7 +36,7 @@ class SidePanel(QFrame):
     Args:
         navigator: Determines which page is open.
         settings: Stores the width that the user selected.
-        beside: The main content on the left. If the window is too narrow for both, opening the panel hides it.
+        beside: The main content on the left. In a narrow window, it is hidden while the panel is open.
 
     Attributes:
         splitter: Holds `beside` and the panel. Put this widget into the layout.

@@ -60,7 +60,10 @@ class StartController:
         self._list_saved_clusters = list_saved_clusters
         self._trash = Trash(host.saved_clusters, host.secrets)
         self._closed_configs: dict[str, ClusterConfig] = {}
-        """Configs of saved clusters that the user removed while connected, by ID, so that *Undo* can reconnect."""
+        """Configs that *Undo* needs for reconnecting, keyed by saved cluster ID.
+
+        A config is stored when the user removes a cluster that is still connected.
+        """
         self._example: tempfile.TemporaryDirectory[str] | None = None
         self._view = view
         self.page = StartPage(view, settings, tasks, host.journals)

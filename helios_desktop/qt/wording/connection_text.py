@@ -26,7 +26,10 @@ from helios_protocol.topics import Topic
 
 
 def observer_title(observer: ObserverState) -> str:
-    """Return a gateway's title, such as `gw1:8443 (node-1)`, omitting the node if it is unknown or redundant."""
+    """Return a gateway's title, such as `gw1:8443 (node-1)`.
+
+    The node is omitted if it is unknown or has the same name as the gateway.
+    """
     if observer.node is None or observer.node == observer.name:
         return observer.name
     return f"{observer.name} ({observer.node})"
@@ -41,7 +44,7 @@ def title_of(name: str, state: ClusterState) -> str:
 def gateways_text(saved_cluster: SavedCluster) -> str:
     """Return a saved cluster's address, or a label such as `gw1:8443 + 2` if it has several.
 
-    Invalid addresses do not raise an error.
+    If the addresses cannot be parsed, the label uses the first address exactly as it was saved.
     """
     first, *others = saved_cluster.addresses
     if not others:
@@ -123,11 +126,12 @@ def phase_text(observer: ObserverState, now_ns: EpochNs) -> tuple[Health, str]:
 
 
 def cause_of(observer: ObserverState, now_ns: EpochNs) -> Cause:
-    """Return the cause of a connection's problem at `now_ns`. Use `explain` to format it.
+    """Return the cause of a connection's problem at `now_ns`. Use `explain` to format the result.
 
-    The result is `Cause.NONE` if the connection works, is closed or is being opened. It is also `Cause.NONE` if an open
-    connection has gone completely silent, because the causes for a missing status all assume that the gateway still
-    answers pings.
+    The result is `Cause.NONE` if the connection works, is closed or is being opened.
+
+    An open but completely silent connection also yields `Cause.NONE`. `missing_status_cause` does not apply to it,
+    because that function assumes that the gateway still answers pings.
     """
     match observer.connection.phase:
         case Phase.BACKOFF | Phase.REJECTED:
@@ -157,8 +161,8 @@ def is_stale(observer: ObserverState, now_ns: EpochNs) -> bool:
     """Return whether a connection is marked as silent or its next status message is overdue.
 
     The timeout is `observer.stale_after_ns`. No status is expected while the status subscription is off or the gateway
-    reports its node as down, so any message then resets the timeout. After resubscribing, the result is always False
-    for one timeout period.
+    reports its node as down. In those cases, a message of any type resets the timeout. After resubscribing, the result
+    is always False for one timeout period.
 
     Args:
         observer: The state of the connection to one server.
@@ -225,7 +229,7 @@ def _open_connection_rank(observer: ObserverState, now_ns: int) -> int:
 
 
 def _is_unresponsive(observer: ObserverState, now_ns: int) -> bool:
-    """Return whether the connection has gone completely silent, including ping responses."""
+    """Return True if nothing has been received for `STALE_AFTER_NS`, not even a ping response."""
     last_report_ns = observer.connection.opened_ns if observer.traffic.last_ns is None else observer.traffic.last_ns
     return last_report_ns is not None and now_ns - last_report_ns > STALE_AFTER_NS
 

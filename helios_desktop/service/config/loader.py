@@ -57,7 +57,9 @@ class LoadedConfig:
     overrides: Mapping[KeyPath, str]
 
     def name(self, path: KeyPath, option: str = "") -> str:
-        """Return the name of a key for an error message: the option or variable that set it, or `[section] key`.
+        """Return the name to use for a key in error messages.
+
+        If an option or environment variable set the key, its name is used. Otherwise, the result is `[section] key`.
 
         Args:
             path: The section and the key.
@@ -74,8 +76,8 @@ class LoadedConfig:
 
         Args:
             path: The section and the key.
-            message: User-facing message. The configuration file's name and line are prepended, if a file is in use and
-                no option or environment variable overrides the key.
+            message: User-facing message. It is prefixed with the configuration file's name and line number. The prefix
+                is omitted if there is no file or the key is overridden.
         """
         if self.file is None or path in self.overrides:
             return ConfigError(message)

@@ -25,7 +25,8 @@ def check_exposure(loaded: LoadedConfig, accounts: Path, *, has_accounts: bool) 
     """Raise `ConfigError` if serving with this configuration would be insecure.
 
     For example, the account file must not be writable by other users. A gateway that is reachable from the network
-    needs its own accounts, since the demo passwords are public, and either TLS or a reverse proxy.
+    needs its own accounts, since the demo passwords are public. Such a gateway also needs either TLS or a reverse
+    proxy.
 
     Args:
         loaded: The configuration to check.

@@ -31,7 +31,7 @@ async def open_recorder(config: Config, environment: Mapping[str, str], access: 
         access: Connection options applied to every cluster.
 
     Raises:
-        SourceError: `open_clusters` cannot use a source or NATS.
+        SourceError: A cluster source or the NATS configuration is unusable; see `open_clusters`.
     """
     if not config.cluster.sources:
         return None
@@ -74,8 +74,8 @@ async def open_clusters(
     Args:
         settings: The [cluster] section, with the sources and the NATS address.
         environment: Environment variables containing passwords and tokens.
-        access: Connection options applied to every cluster. An unusable certificate or secret file is only logged,
-            because it is read again later.
+        access: Connection options applied to every cluster. If a certificate or secret file is unusable, the error is
+            logged instead of raised, because the file is read again later.
         address: This recorder's listening `HOST:PORT`, which forms part of its identity in NATS.
         throttle: Throttle that slows polling under overload, or None to disable throttling.
 

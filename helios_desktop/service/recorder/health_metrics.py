@@ -103,7 +103,10 @@ def _ongoing_causes(incident: Incident) -> dict[str, Severity]:
 
 
 def _state_set(name: str, present: StrEnum, **labels: str) -> Iterator[_Sample]:
-    """Yield one sample per state: 1 for the current state, 0 for the rest. Yield nothing if the state is unknown."""
+    """Encode an enum value as one sample per enum member: 1 for `present` and 0 for the others.
+
+    The "unknown" member has no sample. If `present` is "unknown", nothing is yielded.
+    """
     for state in type(present):
         if "unknown" not in (state, present):
             yield _Sample(name, {**labels, "state": state.value}, state is present)

@@ -79,7 +79,7 @@ _log = logging.getLogger(__name__)
 
 
 def read_alert_settings(file: SettingsFile) -> tuple[AlertSettings, Sequence[ConfigProblem]]:
-    """Read the settings file, and return its alert settings and its problems. Problems are logged, not raised."""
+    """Read the settings file and return `(alert settings, errors in the file)`. The errors are also logged."""
     settings, problems = file.read()
     for problem in problems:
         _log.warning("%s, line %s: %s", file.path, problem.line, problem.reason)
@@ -101,7 +101,8 @@ def reload_alert_settings(clusters: Iterable["ObservedCluster"], file: SettingsF
 class MonitoringChanged(Interruption):
     """Notice that this recorder has started or stopped monitoring a cluster that it shares over NATS.
 
-    `is_watched` is True for a start. Until the first notice, listeners should assume that the cluster is monitored.
+    `is_watched` is True if monitoring has started. Until the first notice, listeners should assume that the cluster is
+    monitored.
     """
 
     is_watched: bool
@@ -136,8 +137,8 @@ class ObservedCluster:
     """`ClusterBackend` for a real cluster. Call `run` to start monitoring and recording.
 
     Helios protocol clients receive each node's self-reported status, and the events that the monitor received or
-    inferred. Clients subscribed to `MAIN_NODE` receive leader changes and the data of the node that `main_node`
-    selects, normally the leader.
+    inferred. Clients subscribed to `MAIN_NODE` receive leader changes and the main node's data. The main node is
+    normally the leader; see `main_node`.
 
     Args:
         config: The cluster's name, addresses and credentials.
@@ -181,7 +182,10 @@ class ObservedCluster:
     # Monitoring
 
     async def run(self) -> None:
-        """Monitor and record the cluster until cancelled, restarting after errors without affecting other clusters."""
+        """Monitor and record the cluster until cancelled.
+
+        If the monitor fails, it is restarted. Other clusters are not affected.
+        """
         self.use_alert_settings(*read_alert_settings(self._settings))
         async with self._notifying():
             await self._watch()
@@ -264,9 +268,8 @@ class ObservedCluster:
     def main_node(self) -> str:
         """Return the default node for clients that do not request a specific node.
 
-        This is the leader if it is reporting its status. Otherwise, it is the first reporting member by name, or the
-        first member if none is reporting.
-        Returns "" if no members are known.
+        Members that are reporting their status are preferred: first the leader, then the others in name order. If no
+        member is reporting, return the first member by name. If no members are known, return "".
         """
         leader = self._state.health.leader
         if leader is not None and leader in self._running:
@@ -280,7 +283,10 @@ class ObservedCluster:
         return node in self._running and not is_stuck
 
     def listen(self, listener: Callable[[Notice], None]) -> None:
-        """Register `listener` for all future notices, such as a node's event, start or stop. It cannot be removed."""
+        """Register a listener for all future notices, such as node events or a node starting or stopping.
+
+        Listeners cannot be removed.
+        """
         self._listeners.append(listener)
 
     def status(self, node: str) -> Status | ServerError:

@@ -26,10 +26,10 @@ _VERY_LATE_S: Final = 0.5
 _STEP: Final = 0.25
 """Throttle level increment. One step changes the poll rate by about a sixth."""
 _HEADROOM_CPU_SHARE: Final = 0.7
-"""CPU usage, as a fraction of one core, below which throttling can be reduced without waiting.
+"""CPU usage below which throttling is reduced quickly, as a fraction of one core.
 
-Each reduction raises CPU usage, but only after a delay. A second reduction can happen during that delay, so the
-threshold leaves enough spare CPU for two.
+The threshold leaves enough spare CPU for two reductions. CPU usage responds to a reduction with a delay, so a second
+reduction can happen before the first has taken effect.
 """
 _STEP_DOWN_S: Final = 5.0
 _FIRST_HOLD_S: Final = 10.0

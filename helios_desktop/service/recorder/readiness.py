@@ -25,7 +25,10 @@ class Check(StrEnum):
 
     @property
     def is_required(self) -> bool:
-        """Whether a failure of this check makes the gateway not ready. False only for SHARING: NATS is optional."""
+        """Whether this check must pass for the gateway to be ready.
+
+        Only `SHARING` is optional, because the recorder also works without NATS.
+        """
         return self is not Check.SHARING
 
 

@@ -14,7 +14,10 @@ from helios_protocol.timestamps import NS, EpochNs
 
 STARTING: Final = "The recorder is starting."
 MAX_UNWRITTEN_NS: Final = 60 * NS
-"""Maximum age of the last journal write. Detects a hung disk, which reports no error."""
+"""Maximum time without a journal write before the recording check fails.
+
+This detects a hung disk, where writes block instead of raising an error.
+"""
 
 
 def slowdown_of(state: ClusterState) -> int:
@@ -59,7 +62,7 @@ def why_not_recording(status: RecordingStatus | None, now_ns: EpochNs) -> str:
 
 
 def why_not_delivering(failures: Sequence[str], problems: Sequence[ConfigProblem]) -> str:
-    """Return the reason alerts may not be delivered, or "" if there is no problem.
+    """Return the reason alert delivery is failing or at risk, or "" if there is no problem.
 
     Args:
         failures: The notifier's current error messages.

@@ -102,8 +102,8 @@ def measured_snapshot(state: ClusterState, observation: Observation) -> tuple[st
         observation: The observation that was just received, of any kind.
 
     Returns:
-        The member's ID and the body, or None without a new snapshot. The metrics only give the snapshot's duration, so
-        its index, term and size are approximated by the member's current values.
+        The member's ID and the body, or None if there is no new snapshot. The metrics only give the snapshot's
+        duration, so its index, term and size are approximated by the member's current values.
     """
     observer = state.observers.get(observation.observer)
     if observer is None or observer.node is None:

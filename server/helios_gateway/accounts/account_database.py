@@ -51,7 +51,10 @@ CREATE TABLE IF NOT EXISTS login (
 """
 """Schema of the login history. Row IDs follow login order, because INSERT OR REPLACE creates a new row."""
 MAX_ADDRESSES: Final = 100
-"""Maximum number of login addresses stored per user. A global limit would let one user evict everyone else's."""
+"""Maximum number of login addresses stored per user.
+
+With a global limit, one user's logins could evict the addresses of all other users.
+"""
 _log = logging.getLogger(__name__)
 _SELECT: Final = "SELECT username, role, hash, is_disabled, revision FROM account"
 _MAX_HASHING_THREADS: Final = 2
@@ -87,10 +90,10 @@ def default_path() -> Path:
 
 
 def may_exist(path: Path) -> bool:
-    """Return whether the path may exist, treating an inaccessible path as existing.
+    """Return True if the path exists or is inaccessible.
 
-    This lets a later attempt to open the file report the real error. Since Python 3.14, `Path.exists` returns False for
-    both missing and inaccessible paths.
+    An inaccessible path counts as existing, so that a later attempt to open the file reports the real error.
+    `Path.exists` is unsuitable: since Python 3.14, it returns False for inaccessible paths.
     """
     try:
         path.stat()
@@ -191,7 +194,8 @@ class AccountDatabase:
 
         Args:
             username: The account to update.
-            old: The hash that the password was checked against. The update is skipped if it has since changed.
+            old: The hash that the password was checked against. The update is skipped if the stored hash no longer
+                matches.
             new: The replacement hash, computed with the current hashing parameters.
         """
         with self._locked_connection() as connection:
@@ -375,7 +379,7 @@ class AccountFile:
         self._last_error = ""
 
     def __bool__(self) -> bool:
-        """Return whether any account was enabled at the last `load` or `reload`."""
+        """Return whether the last `load` or `reload` found at least one enabled account."""
         return bool(self._enabled)
 
     def exists(self) -> bool:
@@ -474,7 +478,9 @@ class AccountFile:
 
 
 class DemoOrStoredAccounts:
-    """`Accounts` implementation that uses the demo accounts until an account file appears, then switches permanently.
+    """`Accounts` implementation that uses the demo accounts until an account file appears.
+
+    From then on, only the stored accounts are used, even if the file is deleted.
 
     Args:
         file: The stored accounts. The caller closes the file.

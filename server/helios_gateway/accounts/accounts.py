@@ -41,7 +41,7 @@ def is_valid_password(password: str) -> bool:
 class Passwords:
     """Password hasher that uses argon2id with the parameters recommended by OWASP.
 
-    Each call takes about 20 MB and 50 ms, so never call it in the event loop.
+    Hashing or verifying a password takes about 20 MB and 50 ms, so keep both off the event loop.
 
     Args:
         hasher: A hasher with custom parameters, or None to use the recommended ones.
@@ -144,7 +144,10 @@ class Accounts(Protocol):
         """Load changes made by other processes. Never raises."""
 
     def logins(self) -> Iterable[tuple[str, str]]:
-        """Return the saved logins as (username, address) pairs, oldest first. Blocks, and never raises."""
+        """Return the saved logins as (username, address) pairs, oldest first.
+
+        Implementations can block on file I/O, but must not raise.
+        """
 
     async def save_login(self, username: str, address: str) -> None:
         """Record that a user logged in from `address`, which is the `rate_key` of the client's IP address.

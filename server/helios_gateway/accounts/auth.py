@@ -1,8 +1,9 @@
 """Login sessions and their tokens.
 
-A session is identified by its `sid`. Its access token is a short-lived JWT (RFC 7519, only HS256). A refresh token can
-be used once, to get the next access token and refresh token of the same session (RFC 9700 §4.14.2). Everything is kept
-in memory, so a restart of the gateway ends all sessions.
+Each session has an ID (`sid`), an access token and a refresh token. The access token is a short-lived JWT (RFC 7519,
+HS256 only). The refresh token can be exchanged once for a new pair of tokens (RFC 9700 §4.14.2).
+
+Sessions are kept in memory, so restarting the gateway logs everyone out.
 """
 
 import asyncio
@@ -193,8 +194,8 @@ class AuthService:
     async def log_in(self, username: str, password: str) -> LoginResponse | LoginFailure:
         """Check a password, and start a session.
 
-        If there are already `max_sessions` sessions, the user who has the most loses their least recently refreshed
-        session.
+        At the `max_sessions` limit, one session is evicted first. The user with the most sessions loses their least
+        recently refreshed one.
 
         Returns:
             The access token and the refresh token, or the reason for the failure.
@@ -210,8 +211,8 @@ class AuthService:
     def refresh(self, refresh_token: str) -> LoginResponse | None:
         """Exchange a refresh token for a new access token and a new refresh token.
 
-        The session is revoked instead if the account has changed, or if the token was already used, which indicates
-        theft (RFC 9700 §4.14.2).
+        Reusing a refresh token indicates theft, so it revokes the session (RFC 9700 §4.14.2). The session is also
+        revoked if the account has changed since login.
 
         Returns:
             The new tokens, or None if the refresh token is unknown or expired, or the session was revoked.

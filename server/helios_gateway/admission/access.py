@@ -67,9 +67,8 @@ class AccessRules:
     Attributes:
         allowed_origins: Origins allowed in addition to loopback, such as `https://example.com`.
         allowed_hosts: Host header values allowed in addition to loopback, without a port.
-        is_proxied: Whether all requests come through a proxy, so that X-Forwarded-For has the client's address. The
-            gateway must then be reachable only through the proxy. If False, requests with proxy headers are
-            rejected.
+        is_proxied: Whether the gateway runs behind a proxy. If True, client addresses are read from X-Forwarded-For, so
+            the gateway must be reachable only through the proxy. If False, requests with proxy headers are rejected.
         readonly_may_watch: Whether non-admin users may open the WebSocket and read `/admin`.
         metrics_token: The static token for `/metrics`, or "" if none is configured.
     """
@@ -101,7 +100,10 @@ class AccessPolicy:
         return rate_key(client or request.remote or "")
 
     def is_local(self, request: web.Request) -> bool:
-        """Return whether the client is on the local host. Always False behind a proxy, where this is unknown."""
+        """Return whether the client connected from a loopback address.
+
+        Always False behind a proxy, because remote clients could appear local.
+        """
         return not self.rules.is_proxied and is_loopback(request.remote or "")
 
     def can_monitor(self, claims: TokenClaims) -> bool:
@@ -111,9 +113,10 @@ class AccessPolicy:
     def authorize(
         self, request: web.Request, is_allowed: Callable[[TokenClaims], bool] = lambda _claims: True
     ) -> TokenClaims:
-        """Authorize a REST request, protect its connection from eviction, and return the token's claims.
+        """Authorize a REST request and return the token's claims.
 
-        The header, token and permission are checked in that order (wire.md §1).
+        The header, token and permission are checked in that order (wire.md §1). While an authorized request is being
+        handled, its connection cannot be evicted to make space for new connections.
 
         Args:
             request: The request. Only its Authorization header is used; a token in the query string is ignored.
@@ -154,9 +157,10 @@ class AccessPolicy:
             self.authorize(request, self.can_monitor)
 
     def reject_proxy(self, request: web.Request) -> web.Response | None:
-        """Return a 403 response if the request came through a proxy but none is configured, otherwise None.
+        """Return a 403 response if the request came through an unexpected proxy, otherwise None.
 
-        Without this check, all proxied clients would appear local, and could use demo passwords and fault injection.
+        A proxy is expected only if `AccessRules.is_proxied` is set. Without this check, all proxied clients would
+        appear local, and could use demo passwords and fault injection.
         """
         if self.rules.is_proxied or not any(map(_is_proxy_header, request.headers)):
             return None

@@ -22,12 +22,13 @@ def is_loopback(host: str) -> bool:
 
 
 def rate_key(host: str) -> str:
-    """Return the rate limit key for an address: the IPv4 address itself, or the /64 network for IPv6.
+    """Return the key under which a client address is rate limited.
 
-    A single household usually controls an entire /64, so it could evade a per-address limit by switching addresses.
+    An IPv4 address is its own key. An IPv6 address is reduced to its /64 network, such as `2001:db8::/64`. One
+    household usually controls an entire /64, and could otherwise evade the limit by switching addresses.
 
-    `host` is an IP address without a port or brackets; any other text is returned unchanged. An IPv6 key looks like
-    `2001:db8::/64`.
+    Args:
+        host: An IP address without a port or brackets. Any other text is returned unchanged.
     """
     try:
         address = ipaddress.ip_address(host.partition("%")[0])
@@ -41,15 +42,15 @@ def rate_key(host: str) -> str:
 
 
 def forwarded_for(chain: str) -> str | None:
-    """Return the client's IP address from X-Forwarded-For: the last entry that is not loopback, without its port.
+    """Extract the client's IP address from an X-Forwarded-For header.
 
-    Earlier entries are supplied by the client, so they cannot be trusted.
+    The last non-loopback entry is used. Earlier entries are supplied by the client, so they cannot be trusted.
 
     Args:
         chain: The header's value, such as "203.0.113.7, 127.0.0.1".
 
     Returns:
-        The address, or None if there is no such entry or it is not an IP address.
+        The address without its port, or None if all entries are loopback or the selected entry is malformed.
     """
     for entry in reversed(chain.split(",")):
         host = _without_port(entry.strip())

@@ -28,8 +28,8 @@ class Certificates:
         key: The PEM file with the unencrypted private key.
 
     Attributes:
-        context: The context for the server's sockets, which never changes. New connections get the certificate that was
-            loaded last; open connections continue.
+        context: The SSL context for the server's sockets. The same object stays valid after a reload. New connections
+            get the new certificate, and open connections are unaffected.
 
     Raises:
         CertificateError: A file is unreadable or invalid, the files do not match, or other users can access the key.

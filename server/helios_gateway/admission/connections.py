@@ -41,10 +41,10 @@ _EVICTION_GRACE_S = 0.25
 Without it, an attacker who reconnects rapidly could evict every client before the client has authenticated.
 """
 _MAX_GRACE_CONNECTIONS: Final = 4
-"""Maximum number of unauthenticated connections that an address may hold and still get the eviction grace period.
+"""Per-address connection limit for the eviction grace period.
 
-When the gateway is full, a new client has to wait until another connection can be evicted. Without this limit, one
-address could delay everyone by filling the gateway with connections that are still in their grace period.
+The limit applies when the gateway is full. An address with more unauthenticated connections than this gets no grace
+period. Without the limit, one address could fill the gateway with new connections and make all other clients wait.
 """
 _CAPACITY_POLL_S: Final = 0.01
 
@@ -61,8 +61,9 @@ class Connections:
         is_proxied: Whether the connections come from a proxy, in which case per-address limits do not apply.
 
     Attributes:
-        surplus: The maximum number of connections accepted per event loop iteration, and also of rejected connections
-            that stay open for their response. Both use file descriptors beyond the connection limit.
+        surplus: A cap on the extra sockets used beyond the connection limit. At most this many connections are accepted
+            per event loop iteration. The same number of rejected connections can stay open while their clients read the
+            response.
     """
 
     def __init__(
@@ -87,7 +88,8 @@ class Connections:
     async def admit(self, client: socket.socket, host: str) -> Slot | bytes:
         """Apply the connection limits to a new connection from the IP address `host`.
 
-        If the gateway is full, this may wait until another connection is old enough to be evicted.
+        If the gateway is full, an unauthenticated connection is evicted. The call waits if all candidates are still in
+        their grace period.
 
         Returns:
             A slot to pass to `connect`, or an HTTP response to pass to `reject`.
@@ -118,7 +120,13 @@ class Connections:
             connection.abort()
 
     def _apply_address_limits(self, address: str) -> bytes | None:
-        """Enforce the per-address limits, evicting if needed. Return a rejection response, or None if admitted."""
+        """Apply the per-address limits to a new connection.
+
+        An address at its limit loses its oldest unauthenticated connection, unless that is still in its grace period.
+
+        Returns:
+            A raw 429 response, or None if the new connection is allowed.
+        """
         if self._is_proxied:
             return None
         wait_s = self._rate_by_address.acquire(address, self._now_s())
@@ -141,7 +149,13 @@ class Connections:
         return _retry_later(429, "Too many open connections from your address", RETRY_WHEN_FULL_S)
 
     async def _apply_total_limits(self, address: str) -> bytes | None:
-        """Enforce the gateway-wide limits, evicting if needed. Return a rejection response, or None if admitted."""
+        """Evict unauthenticated connections until a new connection fits within the gateway-wide limits.
+
+        Waits if all candidates are still in their grace period.
+
+        Returns:
+            None once there is space, or a raw 503 response if there is nothing to evict.
+        """
         limits = self.limits
         while len(self) >= limits.connections or self._slots.evictable_total >= limits.unauthenticated_connections:
             if not self._slots.evictable_total:

@@ -20,14 +20,14 @@ from helios_protocol.endpoints import LoginResponse
 _MAX_CONCURRENT_LOGINS: Final = 2
 """Maximum number of concurrent logins per queue.
 
-This matches the number of hashing threads. Further attempts wait in the queue, so that the failures of earlier attempts
-can still throttle them.
+This matches the number of hashing threads. Further attempts wait, and are checked against the limits again when their
+turn comes. Sending guesses in parallel therefore does not bypass the backoff.
 """
 _MAX_GUESSING_ADDRESSES: Final = 20
 """Multiplier that limits password guessing against one user from many addresses.
 
 A user's failure budget is this value times `Limits.login_free`. It is shared by all addresses that are not known for
-the user. Once it is exhausted, that user's logins are throttled at all of these addresses.
+the user (see `LoginThrottle`). Once the budget is exhausted, the user's logins from such addresses are throttled.
 """
 _SUSPECT_S: Final = 86_400.0
 """Time for which an address is considered suspect after a failed login.
@@ -51,10 +51,10 @@ class LoginThrottle:
     lock a user out of a known address: only that user's failures at that address count towards the backoff, and known
     addresses have a separate queue.
 
-    A new address gets a few free attempts, shared across all usernames. Each user's total failures from new addresses
-    are also limited, to prevent distributed dictionary attacks. Half of that budget is reserved for addresses with no
-    failures, so an attacker needs a steady supply of fresh addresses to lock the user out. Even then, an administrator
-    can mark the user's address as known.
+    A new address gets a few attempts before the backoff starts, counted across all usernames. Each user's total
+    failures from new addresses are also limited, to prevent distributed dictionary attacks. Half of that budget is
+    reserved for addresses with no failures, so an attacker needs a steady supply of fresh addresses to lock the user
+    out. Even then, an administrator can mark the user's address as known.
 
     Args:
         limits: The login rate, backoff and queue length settings.

@@ -1,6 +1,7 @@
 """Rate limiting with leaky buckets and exponential backoff.
 
-Callers pass in the time, in seconds on any clock. The number of tracked keys is bounded by LRU eviction.
+Callers pass in the current time in seconds, always from the same clock. The number of tracked keys is bounded by LRU
+eviction.
 """
 
 from collections import OrderedDict
@@ -10,9 +11,9 @@ from typing import Final, Generic, TypeVar
 
 K = TypeVar("K", bound=Hashable)
 _ROUNDING_ERROR: Final = 1e-3
-"""Amount, in requests, by which a bucket may exceed its burst.
+"""Tolerance, in requests, when comparing a bucket's level with the burst limit.
 
-This absorbs the floating-point error of Unix timestamps. The error does not accumulate across requests.
+It absorbs floating-point rounding in Unix timestamps, and does not accumulate across requests.
 """
 
 
@@ -74,7 +75,9 @@ class RateLimiter(Generic[K]):
         self._buckets: OrderedDict[K, LeakyBucket] = OrderedDict()
 
     def wait_s(self, key: K, now_s: float, reserve: float = 0.0) -> float:
-        """Return the seconds until the key's next request is allowed, or 0. Does not count a request.
+        """Return the seconds until `key` is allowed another request, or 0 if it is allowed now.
+
+        Unlike `acquire`, this does not count a request.
 
         Args:
             key: The sender of the request.
@@ -89,11 +92,14 @@ class RateLimiter(Generic[K]):
         return excess / self._rate.per_s if excess > _ROUNDING_ERROR else 0.0
 
     def acquire(self, key: K, now_s: float) -> float:
-        """Try to count a request. Return 0 if it is allowed, otherwise the seconds to wait (without counting it).
+        """Count a request if the rate limit allows it.
 
         Args:
             key: The sender of the request, such as an address.
             now_s: The current time, from the same monotonic clock in all calls.
+
+        Returns:
+            0 if the request is allowed, otherwise the seconds to wait before retrying.
         """
         wait_s = self.wait_s(key, now_s)
         if wait_s:
@@ -110,7 +116,13 @@ class RateLimiter(Generic[K]):
 
 @dataclass(frozen=True, slots=True)
 class BackoffPolicy:
-    """Backoff schedule: no delay for the first `free` failures, then `first_s`, doubling up to `longest_s`."""
+    """Exponential backoff schedule.
+
+    Attributes:
+        free: The number of initial failures that cause no delay.
+        first_s: The first delay. Each further failure doubles the delay.
+        longest_s: The maximum delay.
+    """
 
     free: int
     first_s: float
@@ -144,7 +156,10 @@ class FailureBackoff(Generic[K]):
         self._failures: OrderedDict[K, _Failures] = OrderedDict()
 
     def wait_s(self, key: K, now_s: float) -> float:
-        """Return the seconds from the monotonic time `now_s` until `key` can try again, or 0 if it can try now."""
+        """Return the key's remaining backoff delay in seconds, or 0 if it can retry now.
+
+        `now_s` is the current monotonic time.
+        """
         failed = self._failures.get(key)
         return 0.0 if failed is None else max(0.0, failed.until_s - now_s)
 

@@ -21,8 +21,8 @@ class _LogThrottle:
 class RejectionLog:
     """Rejection counter that logs at most one message per second for each category.
 
-    String arguments are logged verbatim. They must not contain user input: people type passwords into
-    the wrong field.
+    String arguments are logged verbatim, so they must not contain user input. Even a submitted username could be a
+    password typed into the wrong field.
 
     Args:
         metrics: The counters to increment.

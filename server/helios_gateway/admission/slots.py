@@ -11,9 +11,9 @@ class Slot:
     """One connection's entry in a `SlotTable`.
 
     Attributes:
-        peer: The `rate_key` of the TCP peer.
-        address: The client's `rate_key`. Behind a proxy, it equals `peer` until a request's X-Forwarded-For header
-            identifies the client.
+        peer: The TCP peer's address, as normalised by `rate_key`.
+        address: The client's address, in the same form. Behind a proxy, it equals `peer` until a request's
+            X-Forwarded-For header identifies the client.
         since_s: The monotonic time at which the connection was accepted or last became evictable again.
         is_busy: Whether a request is in progress.
     """
@@ -25,10 +25,10 @@ class Slot:
 
 
 class SlotTable:
-    """Tracks open connections and selects eviction candidates.
+    """Table of open connections that selects candidates for eviction.
 
-    A slot is evictable unless it is protected. Updates to a released slot are ignored, because a request handler can
-    outlive its connection.
+    Each connection holds one slot, which is evictable until `protect` is called. Updates to a released slot are
+    ignored, because a request handler can outlive its connection.
 
     Args:
         now_s: Returns the monotonic time in seconds.
@@ -62,12 +62,13 @@ class SlotTable:
         return min(self._evictable_by_address.get(address, ()), key=attrgetter("since_s"), default=None)
 
     def eviction_candidate(self, has_grace: Callable[[Slot], bool]) -> Slot | None:
-        """Select the next slot to evict, skipping slots for which `has_grace` returns True.
+        """Return the next slot to evict, or None if no slot qualifies.
 
-        The slot is taken from the addresses with the most evictable slots, preferring idle slots and then older slots.
-        If all of those slots are skipped, the oldest idle slot of any address is selected.
+        The addresses with the most evictable slots are tried first. Among their slots, idle ones are preferred, then
+        older ones. If these addresses have no candidate, the oldest idle slot of any address is selected.
 
-        Returns None if no slot qualifies.
+        Args:
+            has_grace: Returns True for a slot that is still in its grace period. Such slots are never selected.
         """
         groups = self._evictable_by_address.values()
         max_count = max(map(len, groups), default=0)
@@ -96,7 +97,10 @@ class SlotTable:
             del self._count_by_peer[slot.peer]
 
     def set_address(self, slot: Slot, address: str) -> None:
-        """Attribute an evictable slot to a client address. Its age is unchanged."""
+        """Change a slot's client address without resetting the slot's age.
+
+        Does nothing if the slot is protected from eviction or has been released.
+        """
         if self._discard_evictable(slot):
             slot.address = address
             self._add_evictable(slot)

@@ -24,7 +24,7 @@ PROBE_PATHS: Final = frozenset({HEALTH_PATH, READY_PATH})
 Their responses include details only for local clients and users with monitoring access.
 """
 STALL_TIMEOUT_S: Final = 2.0
-"""Time without a cluster tick after which the gateway is considered unhealthy."""
+"""Maximum time that a cluster backend can go without progress before the liveness check fails."""
 
 
 class GatewayHealth:
@@ -44,9 +44,10 @@ class GatewayHealth:
         self.has_failed = False
 
     def is_alive(self) -> bool:
-        """Return whether no task has failed and every cluster has ticked within `STALL_TIMEOUT_S`.
+        """Return False if a task has failed or a cluster backend has stalled, otherwise True.
 
-        A paused simulation still ticks. Call this in the event loop.
+        A backend has stalled if its `last_tick_s` is more than `STALL_TIMEOUT_S` old. A paused simulation does not
+        count as stalled. Must be called on the event loop.
         """
         last_tick_s = min((cluster.last_tick_s for cluster in self._watched.values()), default=math.inf)
         return not self.has_failed and asyncio.get_running_loop().time() - last_tick_s <= STALL_TIMEOUT_S

@@ -75,7 +75,7 @@ def components_of(kinds: Iterable[Any]) -> dict[str, Schema]:
 def schema_of(kind: Any) -> Schema:
     """Return the JSON Schema of a Python type, with a `$ref` in place of each struct.
 
-    Pass the type to `components_of` too, which defines the targets of the references.
+    To get the referenced schemas, pass the same type to `components_of`.
     """
     (schema,), _ = msgspec.json.schema_components((kind,), ref_template=_REFERENCE)
     return schema
@@ -95,7 +95,10 @@ def _schema_as_sent(schema: Schema) -> Schema:
 
 
 def _without_null(schema: Schema) -> Schema:
-    """Remove null from a property schema. Protocol types use None for "unknown", and such fields are omitted."""
+    """Remove null from the allowed types of a property that defaults to None.
+
+    Protocol types use None for "unknown". Such a field is omitted from the JSON, so it never appears as null.
+    """
     if schema.get("default", "") is not None:
         # WORKAROUND(msgspec 0.23): the default is left as a tuple, which validators do not accept as an array.
         # Remove this when msgspec returns a list.
@@ -183,9 +186,11 @@ class Operation:
         paths: The paths at which the operation is available.
         method: The HTTP method, in lower case.
         summary: A one-line description.
-        response: The type of a successful response; `str` for plain text, None to describe no body.
+        response: The type of a successful response. Use `str` for plain text, or None to leave the body out of the
+            document.
         body: The type of the request's JSON body, or None if there is none.
-        security: The accepted security schemes, where "" means no token. Empty for a public operation.
+        security: The names of the accepted security schemes, or () for a public operation. Include "" to mark
+            authentication as optional.
         query: The description of each query parameter, by name.
         errors: The description of each error, by HTTP status.
         error_types: The type of an error's JSON body, by HTTP status. Other errors are plain text.

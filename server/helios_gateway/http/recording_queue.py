@@ -19,7 +19,10 @@ WAIT_S: Final = 45.0
 TURN_S: Final = 10.0
 """Maximum time for which creating one file blocks the queue. After that, the next request starts concurrently."""
 _MAX_PER_CLUSTER: Final = 2
-"""Maximum number of files created concurrently per cluster, which limits the threads that a hung disk can block."""
+"""Maximum number of download files created concurrently per cluster.
+
+If the disk hangs, this limits the number of blocked threads.
+"""
 
 
 class QueueFullError(Exception):
@@ -56,7 +59,9 @@ class RecordingQueue:
 
     @asynccontextmanager
     async def turn(self, username: str, sid: str, cluster: str) -> AsyncIterator[None]:
-        """Wait until the request may create its file, then block other requests for at most `TURN_S` seconds.
+        """Wait for the request's turn to create its file.
+
+        The next request starts when the `with` block exits or after `TURN_S` seconds, whichever comes first.
 
         Args:
             username: The user who sent the request.

@@ -202,7 +202,10 @@ def add_recording_route(
 
 
 async def _send_file(request: web.Request, path: Path) -> web.StreamResponse:
-    """Stream a file to the client, disconnecting it if it stops reading. The file can be deleted afterwards."""
+    """Stream a recording file as the response body.
+
+    A client that reads too slowly is disconnected. The file is safe to delete once this function returns.
+    """
     response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: "application/vnd.sqlite3"})
     with path.open("rb") as file, suppress(ConnectionError):
         response.content_length = os.fstat(file.fileno()).st_size

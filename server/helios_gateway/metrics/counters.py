@@ -6,7 +6,12 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 LoginOutcome = Literal["ok", "wrong", "disabled", "limited", "busy", "reused"]
-"""Result of a login attempt. "reused" means that a refresh token was used twice."""
+"""Result of a login attempt.
+
+- "limited": The attempt was throttled.
+- "busy": The login queue was full, or the account store was unavailable.
+- "reused": A refresh token was used twice.
+"""
 RejectionReason = Literal[
     "token",
     "role",
@@ -28,8 +33,9 @@ AbuseReason = Literal["message_rate", "message_size", "subscribe_rate", "malform
 ResumeOutcome = Literal["whole", "gone", "other_boot"]
 """Result of a reconnecting client's request for the messages that it missed.
 
-"whole" means that all were replayed, "gone" that some are no longer buffered, and "other_boot" that the gateway has
-restarted since or is a different recorder.
+- "whole": All missed messages were replayed.
+- "gone": Some missed messages are no longer buffered.
+- "other_boot": The gateway has restarted, or the client was previously connected to a different recorder.
 """
 
 

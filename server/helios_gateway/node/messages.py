@@ -63,7 +63,10 @@ class MessageConverter:
         return self._or_none(convert, message_type, data)
 
     def log_skipped(self, subject: str, reason: object) -> None:
-        """Warn that an item, such as "snapshot", was skipped. Each item is logged only once."""
+        """Log a warning that some data was not sent, at most once per `subject`.
+
+        `subject` names the skipped data, such as "snapshot".
+        """
         if subject not in self._skipped and len(self._skipped) < MAX_METRICS:
             self._skipped.add(subject)
             _log.warning("skipped %s: %s. This is logged only once", subject, reason)

@@ -16,7 +16,11 @@ class MetricCache:
         self._count = 0
 
     def update(self, changed: Mapping[str, Any]) -> bool:
-        """Apply the `data` of a `custom_metrics` message, and return whether all of its series fit in the cache."""
+        """Update the cache from the `data` of a `custom_metrics` message.
+
+        Returns:
+            True if every series was stored, or False if some were dropped because the cache is full.
+        """
         with self._lock:
             fits = True
             for name, value in changed.items():

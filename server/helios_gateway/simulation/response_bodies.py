@@ -1,6 +1,6 @@
 """Build WebSocket message and REST response bodies from simulated node state (wire.md §3 and §5).
 
-The Go gateway's statistics are only included if the protocol docs describe them or our client reads them.
+A Go gateway statistic is included only if the protocol docs describe it or our client reads it.
 Durations are in simulated time; timestamps are converted to wall-clock time.
 """
 
@@ -139,7 +139,7 @@ def _status_peer_latency(record: PeerRecord, now_s: float, wall_ns: WallNs) -> S
 
 
 def latency(view: NodeView, now_s: float, wall_ns: WallNs) -> Latency | None:
-    """Return the `latency` message body for RPCs sent since the node started, or None if none were answered.
+    """Return the `latency` message body, or None if no RPC has been answered since the node started.
 
     Args:
         view: The node's state.
@@ -161,7 +161,10 @@ def _rest_latency(view: NodeView, now_s: float, wall_ns: WallNs) -> dict[str, An
 
 
 def latency_by_rpc(peers: Iterable[PeerRecord]) -> dict[str, Stats]:
-    """Return latency statistics across all peers, including percentiles, for each RPC type that has samples."""
+    """Combine the peers' latency statistics into one entry per RPC type.
+
+    Each entry includes percentiles. RPC types without samples are omitted.
+    """
     records = tuple(peers)
     by_rpc = {
         "append_entries": [peer.append_entries for peer in records],
@@ -224,7 +227,10 @@ def peer_latency(peer: str, record: PeerRecord, now_s: float, wall_ns: WallNs) -
 
 
 def is_healthy(record: PeerRecord, now_s: float) -> bool:
-    """Return whether the peer is reachable, and replied within `HEALTHY_FOR_S` before `now_s` (simulated time)."""
+    """Return whether the peer is reachable and has replied in the last `HEALTHY_FOR_S` seconds.
+
+    `now_s` is the current time, in simulated seconds.
+    """
     contact_s = record.last_contact_s
     return record.reachable and contact_s is not None and now_s - contact_s < HEALTHY_FOR_S
 
@@ -311,7 +317,7 @@ def uptime(record: UptimeRecord, now_s: float) -> Uptime:
 
 
 def uptime_statistics(record: UptimeRecord, now_s: float) -> UptimeStatistics:
-    """Return a node's current and total uptime at the simulated time `now_s`, and its restarts and crashes."""
+    """Return a node's current uptime, total uptime, restart count and crash count at the simulated time `now_s`."""
     current_s, total_s = _uptimes_s(record, now_s)
     return UptimeStatistics(
         current_uptime_ms=int(current_s * 1e3),

@@ -43,7 +43,10 @@ from helios_protocol.timestamps import NS, EpochNs
 
 TICK_S: Final = 0.1
 _MAX_TICK_S: Final = 0.5
-"""Maximum real time simulated in one tick. The simulation does not catch up after a longer stall."""
+"""Cap on the elapsed real time by which one tick advances the simulation.
+
+If the event loop stalls for longer, the excess time is not simulated.
+"""
 _STEP_SLICE_S: Final = 1.0
 _CATCH_UP_STEP_S: Final = 0.1
 _MAX_CLOCK_POINTS: Final = 1000
@@ -54,9 +57,9 @@ class SimulationClock:
     """Mapping from simulated time to wall-clock time that accounts for speed changes, pauses and steps.
 
     The clock stores (simulated time, wall-clock time) points and interpolates between them. The result is never in the
-    future and never before the cluster started. Converting the same time again normally gives the same result. It can
-    differ while a step is still being computed, or once old points have been evicted, which takes hundreds of speed
-    changes.
+    future and never before the cluster started. Conversions are repeatable, with two exceptions. Results are
+    provisional while a step is being computed. Results for old times can shift after hundreds of speed changes, because
+    old points are evicted.
 
     Args:
         simulated_s: The simulated time of the first point.
@@ -78,7 +81,7 @@ class SimulationClock:
         self._now_ns = wall_ns
 
     def add_point(self, simulated_s: float, wall_ns: EpochNs) -> None:
-        """Record that the simulation reached `simulated_s` at `wall_ns`, and keep the pair as an interpolation point.
+        """Advance the clock like `advance`, and store the two times as an interpolation point.
 
         Call this before changing the speed.
         """
@@ -178,7 +181,10 @@ class SimulatedCluster:
         return node in self._members and self._view(node).is_running
 
     def listen(self, listener: Callable[[Notice], None]) -> None:
-        """Register `listener` for all future notices, such as a node's event, start or stop. It cannot be removed."""
+        """Register a callback for all future notices, such as `NodeEvent` and `NodeStopped`.
+
+        Callbacks cannot be unregistered.
+        """
         self._listeners.append(listener)
 
     def main_node(self) -> str:
@@ -190,7 +196,7 @@ class SimulatedCluster:
         return response_bodies.status(self._view(node)) if self.is_running(node) else NO_STATUS
 
     def latency(self, node: str) -> Latency | None:
-        """Return the `latency` message body for RPCs sent since the node started, or None if there are no samples."""
+        """Return the `latency` message body, or None if no RPC has been answered since the node started."""
         return response_bodies.latency(self._view(node), self._simulation.now_s, self._clock.wall_ns)
 
     def uptime(self, node: str) -> Uptime:
@@ -241,9 +247,13 @@ class SimulatedCluster:
         self._notify(StateInvalidated(nodes))
 
     def inject(self, fault: ClusterFault) -> list[SimulationEvent]:
-        """Inject a fault, publish its immediate events to the listeners, and return them. Raises `FaultError`.
+        """Inject a fault and return the events that it causes immediately.
 
-        Unlike `apply`, this does not make the other nodes send their status.
+        The events are also published to the listeners. Unlike `apply`, this does not trigger a status update from every
+        running node.
+
+        Raises:
+            FaultError: The fault cannot be injected.
         """
         events = self._simulation.apply(fault)
         self._publish(events)

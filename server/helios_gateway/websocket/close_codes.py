@@ -16,6 +16,6 @@ TOO_SLOW: Final = 4408
 """Close code for a client that reads so slowly that messages are dropped."""
 NO_PONG: Final = 4409
 UPDATE_NEEDED: Final = 4426
-"""Close code for a client that is too old to read this version's observations. Analogous to HTTP 426."""
+"""Close code for a client that is too old to decode this gateway's observation stream. Analogous to HTTP 426."""
 TOO_MANY: Final = 4429
 """Close code for a client that exceeds its message rate limit."""

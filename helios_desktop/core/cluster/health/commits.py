@@ -18,8 +18,8 @@ MAX_GAP_NS: Final = 30 * NS
 PAUSE_NS: Final = 9 * NS // 2
 """Time without a commit that is abnormal for a busy cluster.
 
-A busy cluster shows new commits in every status, which a gateway sends every 5 s. The value is slightly lower because a
-status may arrive early.
+A busy cluster shows new commits in every status, which a gateway sends every 5 s. The value is just under 5 s because a
+status can arrive early.
 """
 
 
@@ -34,7 +34,10 @@ def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
 
 
 def was_busy_at(evidence: Evidence, at_ns: EpochNs) -> bool:
-    """Return whether the cluster was writing frequently, with a write at most three status periods before `at_ns`."""
+    """Return whether the cluster was busy at `at_ns`.
+
+    Writes must have been frequent, and the last write must be no more than three status periods before `at_ns`.
+    """
     advances = evidence.state.writes.advances
     return is_busy(evidence, advances) and at_ns - advances[-1].at_ns <= 3 * evidence.capabilities.status_period_ns
 
@@ -51,7 +54,7 @@ def usual_pause_ns(evidence: Evidence) -> int:
 
 
 def _steps(evidence: Evidence, advances: Sequence[WriteProgress]) -> list[tuple[int, int]]:
-    """Return the elapsed time and write count between consecutive `advances`.
+    """Return `(elapsed ns, write count)` for each interval between consecutive write progress samples.
 
     Intervals that include an outage are skipped, because they do not reflect client activity.
     """
@@ -84,7 +87,10 @@ def is_commit_overdue(evidence: Evidence) -> bool:
 
 
 def have_commits_ended(evidence: Evidence) -> bool:
-    """Return whether a busy cluster has stopped committing. This may also mean that its clients have paused."""
+    """Return whether a busy cluster has stopped committing.
+
+    This does not necessarily indicate a fault, since the clients could have stopped writing.
+    """
     return is_busy(evidence, evidence.state.writes.advances) and is_commit_overdue(evidence)
 
 

@@ -66,7 +66,8 @@ def comparisons(state: ClusterState) -> dict[int, ComparedData]:
 def confirmed_difference(state: ClusterState) -> ComparedData | None:
     """Return the latest confirmed hash mismatch, or None if there is none or it has been resolved.
 
-    A mismatch is resolved when a later comparison that includes a member from each group finds all hashes equal.
+    A mismatch is resolved when a later comparison finds all hashes equal. That comparison must include a member from
+    each side of the mismatch.
     """
     difference = None
     for comparison in comparisons(state).values():

@@ -23,7 +23,7 @@ A timeout is needed because servers never report anything that would mark a data
 
 
 def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: ObserverState) -> bool:
-    """Return whether the cluster-wide term decreased, meaning that it was replaced or restored from a backup.
+    """Return whether the cluster-wide term decreased, as happens when a cluster is replaced or restored from backup.
 
     Args:
         state: The state containing `after`, with its term not yet updated.

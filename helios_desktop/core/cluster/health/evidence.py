@@ -15,9 +15,9 @@ from helios_protocol.timestamps import NS, EpochNs
 
 MEASUREMENT_VALID_NS: Final = 7 * NS // 2  # heuristic: the 2 s metrics polling interval, plus a margin
 _LAST_COMMIT_NS: Final = 2 * NS
-"""Grace period after a peer's last response in which a commit may still be based on that response.
+"""Grace period after a peer's last response. A commit in this period may still rely on that response.
 
-It allows for contact times being reported in whole seconds.
+The value allows for rounding, since contact times are reported in whole seconds.
 """
 _FIRST_SYNC_NS: Final = 60 * NS
 """Grace period before an empty new member counts as partitioned, allowing for a snapshot transfer."""
@@ -178,7 +178,10 @@ class Evidence:
         return self.now_ns - measurements[-1].at_ns <= self.scale_duration(MEASUREMENT_VALID_NS)
 
     def has_no_leader(self, node: str) -> bool:
-        """Return whether the member explicitly reports having no leader, rather than just omitting it (wire.md §4)."""
+        """Return whether the member is a candidate or explicitly reports that it has no leader.
+
+        A status that merely omits the leader does not count (wire.md §4).
+        """
         if node in self.valid_observers and self.valid_observers[node].report.has_role(Role.CANDIDATE):
             return True
         status = self.status(node)
@@ -220,10 +223,10 @@ class Evidence:
         return [peer for peer, member in self.state.members.items() if peer != node and member.is_started]
 
     def is_cut_off(self, node: str) -> bool:
-        """Return whether the member's missing links indicate that it is partitioned, not that its peers are down.
+        """Return whether the member's missing peer links show that it is partitioned.
 
-        A peer that still sends metrics is not down. The member therefore counts as partitioned if it has lost more
-        links than there are peers without metrics. It also does if it has lost every link.
+        True if the member has lost every link, or more links than failed peers can account for. Only peers that have
+        stopped sending metrics can have failed.
         """
         peers = self._started_peers(node)
         unmeasured_peers = sum(not self.measurements(peer) for peer in peers)
@@ -311,8 +314,8 @@ class Evidence:
     def is_watched(self, node: str) -> bool:
         """Return whether the monitor is connected to the member's own server, or is trying to connect.
 
-        A server's node ID is unknown until it responds. If there are at least as many failing, unidentified servers as
-        members without a known server, those servers are assumed to belong to those members.
+        A server's node ID is unknown until it responds. Members without a known server therefore count as monitored if
+        there are enough failing, unidentified servers to account for all of them.
         """
         nameless = sum(observer.node is None and observer.is_failing for observer in self.state.active_observers)
         return node in self.observers or nameless >= len(self.state.members) - len(self.observers)
@@ -321,11 +324,11 @@ class Evidence:
 
     @property
     def with_other_role(self) -> set[str]:
-        """Voters that last reported an unrecognized role, and therefore may not actually vote."""
+        """Voters whose last reported role is unrecognized. They might actually be non-voting members."""
         return {node for node in self.voters & self.observers.keys() if self.observers[node].report.other_role}
 
     def lacks_quorum_without(self, voters: int) -> bool:
-        """Return whether too few voters remain to elect or commit if `voters` of them are unavailable.
+        """Return whether the cluster would lack a quorum with the given number of voters unavailable.
 
         `voters` is the total number of unavailable voters, including any that are already down. If `is_half_enough` is
         set, one voter fewer than `quorum` suffices.
@@ -365,7 +368,7 @@ class Evidence:
         return None if self.lacks_quorum_without(lost + unknown) else True
 
     def commits_without_majority(self, node: str) -> bool:
-        """Return whether `node` is a leader that has committed entries while it had no contact with a majority.
+        """Return whether `node` is a leader that committed entries while cut off from the majority.
 
         Raft forbids this, so True indicates a faulty server. A silent peer that still follows `node` counts as in
         contact. Always False for servers that report a revision, such as etcd, because a revision also advances when

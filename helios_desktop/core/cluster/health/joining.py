@@ -34,9 +34,10 @@ def is_waiting_to_join(state: ClusterState, observer: ObserverState) -> bool:
 
 
 def admit_new_members(before: ClusterState, after: ClusterState) -> ClusterState:
-    """Return `after` without the reports that newly added members sent before they joined.
+    """Return the new state (`after`) without the reports that newly added members sent before joining.
 
-    Otherwise, a rebuilt node would be compared with its old data, and waiting to join would look like a partition.
+    If those reports were kept, a rebuilt node would be compared with its old data. The time spent waiting to join would
+    also look like a partition.
     """
     new_nodes = after.members.keys() - before.members.keys()
     if not before.members or not new_nodes or after.lists_servers:

@@ -40,8 +40,8 @@ def find_leadership(evidence: Evidence) -> Leadership:
     Members that claim to be leader are checked first, highest term first. A claim is accepted unless the member has
     been deposed or is known to be unable to commit.
 
-    If the member cannot commit but a majority still follows in its term, the result says that a leader exists. It names
-    the member only once the followers' responses are overdue (`gets_no_responses`).
+    If the member cannot commit but a majority still follows in its term, `exists` is True and `leader` is None. Once
+    the followers' responses are overdue, `leader` and `gets_no_responses` are set as well.
 
     If no claim holds, leadership is inferred from the followers' reports, and may be unknown.
     """
@@ -85,7 +85,11 @@ def _claims(voters: Mapping[str, ObserverState], evidence: Evidence) -> list[_Cl
 
 
 def _is_deposed(claim: _Claim, leaderless: Collection[str], evidence: Evidence) -> bool:
-    """Return whether a claimant has been replaced, or too many voters are now leaderless or in a later term."""
+    """Return whether a member that claims to be leader has been deposed.
+
+    True if another member has been leader in a later term. Also true if the member has lost its quorum because voters
+    have become leaderless or moved to a later term.
+    """
     in_later_term = _count_later(claim.term, evidence)
     without_leader = sum(evidence.valid_observers[node].report.reported_ns > claim.at_ns for node in leaderless)
     is_deserted = evidence.lacks_quorum_without(max(in_later_term, without_leader))
@@ -156,8 +160,8 @@ def _term(observer: ObserverState) -> int:
 def _count_later(term: int, evidence: Evidence) -> int:
     """Count the voters that have moved past `term`, and will therefore never follow its leader again.
 
-    If the servers do not report on their peers, voters with stale reports count too, because their last term is the
-    only evidence that the leader of `term` has been deposed.
+    If the servers do not report on their peers, voters with stale reports count too. Their last reported term is then
+    the only evidence that the leader of `term` has been deposed.
     """
     observers = evidence.valid_observers if evidence.has_peer_reports else evidence.observers
     terms = (_term(observer) for node, observer in observers.items() if node in evidence.voters)
@@ -179,7 +183,7 @@ def _is_replaced(node: str, term: int, evidence: Evidence) -> bool:
 def _find_named_leader(evidence: Evidence) -> Leadership | None:
     """Return the leader that the followers name in their statuses.
 
-    Return None if they name no leader, or if the named member denies being leader or may be down.
+    A named member is ignored if it denies being leader or could be down. Returns None if no plausible leader is named.
     """
     leadership: Leadership | None = None
     for node, observer in evidence.valid_observers.items():
@@ -234,9 +238,9 @@ def _find_earlier_leader(term: int, reported_ns: int, evidence: Evidence) -> str
 
 
 def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidence) -> bool:
-    """Return whether a member that followers named as leader at `reported_ns` may really be the leader.
+    """Return whether it is plausible that `leader` leads the cluster, as its followers reported at `reported_ns`.
 
-    This check applies when the member has made no credible leadership claim itself.
+    Used when the member has made no credible leadership claim itself.
     """
     if leader not in evidence.voters:
         return False

@@ -27,9 +27,10 @@ With etcd, it takes 6 to 8 s to count a member's peer links.
 _CONTACT_AGE_NS: Final = 2 * NS
 """Maximum age of contact data when it is reported: one metrics polling interval."""
 _REPLACED_WITHIN: Final = 3
-"""Time within which peers should notice and replace a failed leader, as a multiple of its status's lifetime.
+"""Time allowed for peers to notice and replace a failed leader.
 
-A later election is treated as unrelated to the failure.
+Expressed as a multiple of `ObserverState.valid_ns`, the time for which a report is valid evidence. A later election is
+treated as unrelated to the failure.
 """
 _NO_REPORT: Final = MemberReport()
 
@@ -98,9 +99,9 @@ class MemberFacts:
 
     @property
     def seems_to_hang(self) -> bool:
-        """Whether a hang, typically on disk I/O, would explain the loss of this member better than a partition.
+        """Whether this lost member is more likely hung (typically on disk I/O) than partitioned.
 
-        True if the servers report link metrics, and those show no partition.
+        True if the servers support link metrics and no current metrics show a partition.
         """
         return self.evidence.capabilities.reports_measurements and not self.evidence.is_cut_off(self.node)
 
@@ -133,7 +134,7 @@ class MemberFacts:
 
     @property
     def is_unanswered_leader(self) -> bool:
-        """Whether the member is the leader of a majority, but receives no responses."""
+        """Whether the member is a leader that a majority follows, but whose followers' responses do not arrive."""
         return self.is_leader and self.leadership.gets_no_responses
 
     @property
@@ -275,7 +276,7 @@ class MemberFacts:
     def responds_to_reporter(self) -> bool:
         """Whether the member has recently responded to the reporting peer and appears stable.
 
-        If the monitor has lost contact with the member, only later responses count.
+        If the monitor has lost contact with the member, responses from before that loss are ignored.
         """
         evidence = self.evidence
         if self.contact is None:
@@ -394,9 +395,9 @@ class MemberFacts:
     def is_following(self) -> bool:
         """Whether the member's own status is enough to show that it follows the leader.
 
-        A follower may receive heartbeats but be unable to respond, so the leader normally has to confirm it. That is
-        skipped if links can only fail in both directions at once, as in etcd, or if the leader does not report on its
-        peers.
+        A follower may receive heartbeats but be unable to respond, so confirmation from the leader is normally
+        required. No confirmation is needed if links always fail in both directions, as in etcd. Nor is it required from
+        a leader that does not report on its peers.
         """
         evidence = self.evidence
         leadership = self.leadership
@@ -412,9 +413,9 @@ class MemberFacts:
 
     @property
     def _is_vote_unconfirmed(self) -> bool:
-        """Whether it is unclear if this member votes, although the quorum depends on it.
+        """Whether the quorum depends on this member, but the member is not known to be a voter.
 
-        This happens if its role is unrecognized and no commit has shown that it votes.
+        This happens if its role is unrecognized and no recent commit shows that it votes.
         """
         unknown = self.evidence.with_other_role
         is_needed = self.node in unknown and self.evidence.lacks_quorum_without(len(unknown))
@@ -422,7 +423,10 @@ class MemberFacts:
 
     @property
     def has_nobody_to_follow(self) -> bool:
-        """Whether the cluster has no leader or the leader gets no responses, so this member is not at fault."""
+        """Whether there is no working leader for this member to follow.
+
+        True if the cluster has no leader or if the leader gets no responses. Neither is this member's fault.
+        """
         return self.leadership.exists is False or self.leadership.gets_no_responses
 
     # Members without any report
@@ -525,8 +529,8 @@ def _reachable_until_ns(node: str, evidence: Evidence) -> int:
 def _has_missed_commits(observer: ObserverState, evidence: Evidence) -> bool:
     """Return whether the member remained a candidate with a stalled commit index while the others committed.
 
-    Without PreVote, a member that can send but not receive keeps starting elections, and deposes each leader before a
-    report can show it. Commits are then the only evidence that the others had a leader.
+    Without PreVote, a member that can send but not receive keeps starting elections. Each new leader is deposed before
+    it appears in a report. Commits are then the only evidence that the others had a leader.
     """
     unchanged = unchanged_statuses(observer.report.statuses, "commit_index")
     candidate_statuses = list(takewhile(lambda status: status.role is Role.CANDIDATE, unchanged))
@@ -555,8 +559,8 @@ def _reports_no_contacts(leader: ObserverState, evidence: Evidence) -> bool:
 def is_any_back(lost: Mapping[str, EpochNs], evidence: Evidence) -> bool:
     """Return whether the latest write implies that at least one lost voter has recovered.
 
-    The write must be later than all times in `lost`. In addition, either the remaining voters cannot form a quorum, or
-    they are all followers in the write's term, so a lost voter must be the leader.
+    The write must be later than all times in `lost`. Such a write needed a lost voter if the other voters are too few
+    for a quorum. It also needed one as leader if all other voters are followers in the write's term.
 
     Args:
         lost: The time at which each member was last confirmed as lost, by member ID.
@@ -576,9 +580,12 @@ def is_any_back(lost: Mapping[str, EpochNs], evidence: Evidence) -> bool:
 def refusing_majority(evidence: Evidence) -> list[str]:
     """Find the voters whose refused connections show that the quorum is lost.
 
-    The quorum is lost if every voter refuses connections. If only some do, they may be refusing just the monitor, so
-    they count only if their peers have lost them too. In addition, no member may be reporting, and the remaining voters
-    must be too few for a quorum.
+    The quorum is lost if every voter refuses connections. If only some do, they might be refusing just the monitor, so
+    all of the following must also hold:
+
+    - Their peers have lost contact with them too.
+    - No member is reporting.
+    - The remaining voters are too few for a quorum.
 
     Returns:
         The sorted node IDs, or an empty list if the refusals do not show a loss of quorum.
@@ -606,8 +613,8 @@ def refusing_majority(evidence: Evidence) -> list[str]:
 def _find_link_reporter(evidence: Evidence) -> str | None:
     """Return the ID of a member whose metrics confirm that the silent members are unreachable, or None.
 
-    Metrics give only the number of missing peer links. If two started members send no metrics, for example, every other
-    member must be missing at least two links.
+    Metrics show how many peer links are down, but not which. If N started members send no metrics, confirmation
+    requires every other member to report at least N missing links.
     """
     measured = [node for node in evidence.observers if evidence.measurements(node)]
     absent = sum(member.is_started and node not in measured for node, member in evidence.state.members.items())

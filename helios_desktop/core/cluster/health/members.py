@@ -1,4 +1,4 @@
-"""Track cluster membership by reconciling the members' lists.
+"""Track cluster membership by reconciling the member lists that the servers report.
 
 The lists may disagree. If most members vanish from just one list, they are not removed immediately.
 """
@@ -78,9 +78,9 @@ def after_member_list(
 ) -> tuple[ClusterState, list[PeerChange]]:
     """Update the known members from the member list of one observer.
 
-    The leader's list replaces the known members. Other members may lag behind, so only changes from their own previous
-    list are applied. A difference is reported as a change only if this observer's own list changed. Otherwise, a new
-    leader that never learned of an added member would appear to have removed it (wire.md §4).
+    The leader's list replaces the known members. A follower's list can be out of date, so only the changes since its
+    previous list are applied. In both cases, an addition or removal is reported only if this observer's own list
+    changed. Otherwise, a new leader that never learned of an added member would appear to have removed it (wire.md §4).
 
     Args:
         state: The state with the members known so far.
@@ -170,8 +170,8 @@ def _confirm_removals(
 ) -> tuple[ClusterState, set[str]]:
     """Decide which of the members that are missing from a list count as removed.
 
-    If several members disappear at once without a quorum's agreement, they are first only marked as "dropped". If the
-    missing members have their own leader, the cluster has split, and none is removed.
+    If several members disappear at once without a quorum's agreement, they are marked as "dropped" and their removal is
+    deferred. If the missing members have their own leader, the cluster has split, and none is removed.
 
     Returns:
         The state with updated "dropped" markers, and the IDs of the removed members.
@@ -237,8 +237,8 @@ def _with_details(state: ClusterState, listed: Members, observer: ObserverState,
     An etcd member has no name until it first starts, so its key can change. Its colour, role history, changes and open
     incidents then move to the new name.
 
-    `is_current` means that `listed` is up to date, because it is the leader's list or has just changed. Otherwise, the
-    list only supplies missing addresses and the entries of members that have since started.
+    Set `is_current` if `listed` is the leader's list or has just changed. Any other list could be out of date, so it is
+    used only to fill in missing addresses and to update newly started members.
     """
     by_member_id = {member.member_id: member for member in listed.values() if member.member_id}
     members = {}

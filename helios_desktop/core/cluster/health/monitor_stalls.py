@@ -55,7 +55,7 @@ def track_stalls(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> Clus
 
 
 def stall_warning(state: ClusterState) -> str:
-    """Return a warning that the monitor may be overloaded if a tick was late in the last 3 s, or "" otherwise."""
+    """Return a warning that the monitor may be overloaded, or "" if no tick was late in the last 3 s."""
     if state.now_ns - state.late_ns > _ASLEEP_NS:
         return ""
     return "The monitor itself is overloaded or was suspended, which may be the cause: check its machine."
@@ -72,7 +72,7 @@ def has_slept(state: ClusterState, since_ns: EpochNs) -> bool:
 def awake_since_ns(state: ClusterState) -> EpochNs:
     """Return the time at which the monitor last woke from sleep, or 0 if it has never slept.
 
-    A sleep is only recorded at the next tick, so the current time is returned until that tick arrives.
+    A sleep is not recorded until the next tick. Between waking and that tick, the current time is returned.
     """
     if state.last_tick is not None and state.now_ns - state.last_tick.received_ns > _ASLEEP_NS:
         return state.now_ns
@@ -82,8 +82,8 @@ def awake_since_ns(state: ClusterState) -> EpochNs:
 def fresh_since_ns(state: ClusterState) -> EpochNs:
     """Return the cutoff time from which findings and statuses count as new.
 
-    This is normally the time of the last tick, or 0 before the first. If the monitor has just resumed from a suspend of
-    up to 30 s, the cutoff is just after the start of the suspend, so that data from the missed ticks is included.
+    This is normally the time of the last tick, or 0 before the first. After a short suspend (up to 30 s), the cutoff
+    moves back to just after the start of the suspend. Data from the missed ticks then still counts as new.
     """
     tick_ns = state.last_tick.received_ns if state.last_tick else 0
     sleep = state.last_sleep

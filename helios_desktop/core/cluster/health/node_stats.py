@@ -82,7 +82,8 @@ def with_latest_stats(state: ClusterState) -> ClusterState:
 def _may_have_restarted(report: MemberReport, roles: Sequence[RoleSpan]) -> bool:
     """Return whether the member may have restarted since its last uptime report.
 
-    This is the case if it has been lost since then, or the report is overdue and from an earlier connection.
+    True if the member was lost at some point after that report. Also true if the monitor has since reconnected and the
+    next uptime report is overdue.
     """
     uptime = report.uptime
     status = report.status
@@ -99,8 +100,8 @@ def _lag(node: str, evidence: Evidence, leader_report: MemberReport) -> tuple[in
     """Return the member's replication lag in committed entries, and the time of the underlying report.
 
     The lag normally comes from the leader's match index. The member's own status is used instead if it shows that the
-    member has caught up, or if there is no match index. That status must be about as recent as the leader's, although
-    an older status from the same term is enough to show that the member has caught up.
+    member has caught up, or if there is no match index. The member's status must be about as recent as the leader's. An
+    older status is accepted only if it is from the same term and shows no lag.
     """
     leader_status = evidence.status(leader_report.node or "")
     own_status = evidence.status(node)

@@ -54,7 +54,7 @@ class _OutageFacts:
 
     Attributes:
         advances: Recently observed writes, oldest first.
-        previous_end_ns: End time of the last outage, or 0 if there is none or it is ongoing.
+        previous_end_ns: End time of the last outage. 0 if no outage has occurred or the last one is ongoing.
         is_unconfirmed: Whether writes appear stopped, but unobserved members may still have a quorum.
         is_down: Whether the reporting members currently cannot write, even if only because of an election.
         new_term: Term of a completed election whose outage has not been recorded yet, or 0 if there is none.
@@ -77,19 +77,22 @@ class _OutageFacts:
 
     @property
     def is_shown_as_stopped(self) -> bool:
-        """Whether writes are being displayed as stopped or possibly stopped, which excludes normal elections."""
+        """Whether writes are displayed as stopped or possibly stopped. False during a normal election."""
         return self.verdict.writes is Writes.STOPPED or self.verdict.is_blocked_here or self.verdict.is_probably_stopped
 
     @property
     def is_leaderless(self) -> bool:
-        """Whether an election has just ended, or writes are down while a member reports having no leader."""
+        """Whether the outage is due to a missing leader.
+
+        True if an election has just ended. Also true if writes are down and a member reports having no leader.
+        """
         observers = self.evidence.valid_observers
         lacks_leader = not self.leadership.exists and any(map(self.evidence.has_no_leader, observers))
         return bool(self.new_term) or (self.is_down and lacks_leader)
 
     @property
     def no_data_until_ns(self) -> int:
-        """End time of the last period without data, or 0 if there is none or it is ongoing."""
+        """End time of the last gap in monitoring data. 0 if no gap has occurred or the gap is still open."""
         return (self.state.blind_spans[-1].until_ns or 0) if self.state.blind_spans else 0
 
     @property
@@ -243,8 +246,8 @@ def _with_retroactive_changes(facts: _OutageFacts) -> tuple[Outage, ...]:
 def _has_ended_unseen(outage: Outage, facts: _OutageFacts) -> bool:
     """Return whether writes resumed during a period without data.
 
-    Always False if the cluster was refusing writes, as it does when its database is full. It still accepts deletions
-    then, so new commits do not show that it has recovered.
+    Always False if the cluster was refusing writes, for example because its database was full. A full database still
+    accepts deletions, so new commits are not evidence of recovery.
     """
     has_written = outage.began_ns.latest < facts.no_data_until_ns == facts.history.since_ns
     return has_written and not outage.is_refused
@@ -356,7 +359,7 @@ def _has_late_write(outage: Outage, facts: _OutageFacts) -> bool:
     """Return whether a write was observed after the assumed start of a leaderless outage.
 
     Such a write is attributed to the old leader, so the outage may have started later than assumed. Always False once
-    reports have confirmed some downtime.
+    the outage has a confirmed minimum duration.
     """
     is_undated = outage.is_leaderless and not outage.shortest_ns
     return is_undated and any(advance.at_ns > outage.began_ns.latest for advance in facts.advances)
@@ -379,7 +382,7 @@ def _beginning_after(outage: Outage, advance: WriteProgress) -> Outage:
 def _certainty(outage: Outage, facts: _OutageFacts) -> Certainty:
     """Return how certain it is that writes were down, given the outage so far and the current reports.
 
-    A new outage defaults to `PROVED` unless the reports are inconclusive.
+    A new outage starts as `Certainty.PROVED`, and is downgraded if the reports are inconclusive.
     """
     if facts.verdict.is_probably_stopped:
         is_only_silence = outage.certainty is Certainty.SUSPECTED and not facts.verdict.blocked
@@ -399,7 +402,10 @@ def _with_observed(outage: Outage, facts: _OutageFacts) -> Outage:
 
 
 def _was_quiet(outage: Outage, facts: _OutageFacts) -> bool:
-    """Return whether no write has been observed during an outage, with enough members reporting to detect one."""
+    """Return whether the reports show that nothing was written during the outage.
+
+    False if a write could have gone unnoticed because too few members are reporting.
+    """
     evidence = facts.evidence
     highest = facts.history.highest
     would_be_known = outage.shortest_ns <= STARTUP_NS or evidence.lacks_quorum_without(len(evidence.valid_observers))
@@ -451,8 +457,8 @@ def _election_until_ns(since_ns: int, advance: WriteProgress, facts: _OutageFact
     """Return the latest time at which an election is known to have blocked writes, or 0 if unknown.
 
     This is for elections that were only noticed after they ended. A lack of commits is not enough, because the clients
-    may have been idle. A status therefore counts only if it came just before the new term, or shows uncommitted
-    entries.
+    may have been idle. The time is therefore taken only from statuses that arrived just before the new term or that
+    show uncommitted entries.
     """
     evidence = facts.evidence
     statuses = [status for node in evidence.valid_observers for status in statuses_of(evidence, node)]
@@ -484,8 +490,8 @@ def _is_cluster_wide_pause(advance: WriteProgress, facts: _OutageFacts) -> bool:
 def _has_leader_again(outage: Outage, facts: _OutageFacts) -> bool:
     """Return whether an election can be considered over without a confirming write.
 
-    A new leader is enough unless the cluster was busy. A busy cluster should confirm its recovery with a write soon, so
-    without one, a member must have remained a follower for several timeouts.
+    A new leader is enough unless the cluster was busy. A busy cluster is expected to resume writing quickly, so
+    stronger evidence is needed: a member must have remained a follower for several election timeouts.
     """
     is_elected = _has_working_leader(outage, facts) or _has_new_term_committed(outage, facts)
     return _has_stable_follower(outage, facts) or (is_elected and not outage.was_busy_before)

@@ -44,8 +44,8 @@ def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, Memb
 def _keep_lost(member: MemberHealth, evidence: Evidence) -> MemberHealth:
     """Preserve a member's lost state and failure time until there is evidence of recovery.
 
-    If this member is not monitored or no member is reporting, such evidence cannot arrive. The lost state is then not
-    preserved.
+    The lost state is also cleared if the monitor has no way to see a recovery. That is the case if this member is not
+    monitored or if no member is reporting.
     """
     before = evidence.state.health.members.get(member.id)
     if before is None or not before.is_lost:

@@ -51,7 +51,8 @@ class Case(NamedTuple):
         text: Message template appended to the member's name. `{m}` is the `MemberFacts` instance.
         shown_by: Returns the observation to cite as evidence.
         since_ns: Returns the failure time, if known. A member that was already lost keeps its original time.
-        may_hang: Whether to report the member as unreachable instead of partitioned if `seems_to_hang` is true.
+        may_hang: Whether a hung member could also match this case. If so, a member that appears hung
+            (`MemberFacts.seems_to_hang`) is reported as unreachable instead of partitioned.
         is_begin_seen: False if the member may have been lost long before `since_ns`.
     """
 

@@ -1,6 +1,7 @@
 """Select the node whose report determines a peer's reachability.
 
-Without a working leader, the reporting node may itself be partitioned.
+This is normally the leader. Reports from other nodes need extra checks, because the reporting node could itself be
+partitioned.
 """
 
 from helios_desktop.core.cluster.health.evidence import Evidence
@@ -14,12 +15,11 @@ def find_reporter(node: str, evidence: Evidence, leadership: Leadership) -> str:
 
     If the cluster has a leader, only the leader qualifies. It must have a valid report and be receiving responses.
 
-    Without a leader, a peer that reports on `node` may itself be partitioned:
+    Without a leader, a peer that reports on `node` could itself be partitioned. The first matching rule applies:
 
     - If `node` has a valid report, the peer qualifies only if it gets responses from other members and `node` does not.
-    - Otherwise, any peer qualifies if `node` is already lost or is monitored directly. Failing that, the peer's links
-      must have failed in different ways or, if it claims to be leader, at different times. Either indicates that the
-      peer is not itself partitioned (see `_has_independent_peer_failures`).
+    - If `node` is already lost or is monitored directly, any peer qualifies.
+    - Otherwise, the peer qualifies only if its links failed independently (see `_has_independent_peer_failures`).
 
     Args:
         node: The ID of the member to check.
@@ -43,10 +43,11 @@ def find_reporter(node: str, evidence: Evidence, leadership: Leadership) -> str:
 
 
 def _has_independent_peer_failures(reporter: str, evidence: Evidence) -> bool:
-    """Return whether a member's peers failed in different ways or, for a leader, at different times.
+    """Return whether a member's peers failed independently, which suggests that the member is not partitioned.
 
-    If so, the peers are at fault. A member that is itself partitioned loses all peers at once and in the same way: even
-    peers that used to refuse its connections go silent.
+    True if the peers failed in different ways. For a leader, failures at different times also count. By contrast, a
+    partitioned member loses all peers at once and in the same way: even peers that used to refuse its connections go
+    silent.
     See the recordings `go-only-leader-watched` and `go-only-leader-watched-and-cut-off`.
     """
     precision_ns = evidence.capabilities.status_period_ns + NS  # a refusal only has its report's timestamp
@@ -64,9 +65,10 @@ def _has_independent_peer_failures(reporter: str, evidence: Evidence) -> bool:
 
 
 def _has_better_network(reporter: str, node: str, evidence: Evidence) -> bool:
-    """Return whether requests between `reporter` and `node` hang, and only `reporter` can reach other members.
+    """Return whether a broken link between `reporter` and `node` can be blamed on `node`.
 
-    A refused connection counts as a response, because it shows that the network works.
+    True if requests between them hang and only `reporter` gets responses from other members. A refused connection
+    counts as a response, because it shows that the network works.
     See the recordings `go-follower-cut-off-while-one-is-down` and `go-leader-cut-off-then-split-brain`.
     """
 

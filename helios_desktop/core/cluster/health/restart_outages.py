@@ -75,7 +75,10 @@ def _downtimes(evidence: Evidence, outages: Sequence[Outage]) -> list[_Downtime]
 
 
 def _before_restart(evidence: Evidence, restart: MemberChange) -> _Downtime | None:
-    """Return the downtime between a member's last report and its restart, or None if it may have been running."""
+    """Return the downtime between a member's last report and its restart.
+
+    Returns None if the member could have been running unobserved during that time.
+    """
     state = evidence.state
     observer = evidence.observers.get(restart.node)
     if observer is None or observer.report.started_ns is None:
@@ -96,9 +99,9 @@ def _before_restart(evidence: Evidence, restart: MemberChange) -> _Downtime | No
 
 
 def _has_start_ended_silence(evidence: Evidence, observer: ObserverState, silent_ns: int, started_ns: int) -> bool:
-    """Return whether reports resumed soon after the process started.
+    """Return whether a member's reports resumed soon after its process started.
 
-    If not, the silence may have been caused by the monitor's own network or login.
+    If not, the gap in reports could be due to a network or login problem on the monitor's side.
     """
     if (observer.connection.opened_ns or 0) - started_ns > _RECONNECT_NS:
         return False

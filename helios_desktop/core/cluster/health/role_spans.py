@@ -18,8 +18,8 @@ MAX_REMOVED: Final = 32
 _CONFIRMED_WITHIN_NS: Final = 15 * NS
 """Maximum time by which the start of a member's failure is backdated.
 
-When a member is confirmed as lost, the preceding period of unknown reachability is marked as lost too. If that period
-was longer than this, the member may have been working for part of it.
+When a member is confirmed as lost, the preceding period of unknown reachability is marked as lost too. The limit is
+needed because the member could have been working for part of a longer period.
 """
 
 Spans = tuple[RoleSpan, ...]
@@ -72,7 +72,7 @@ def _with_earlier_loss(spans: Spans, member: MemberHealth, now_ns: int) -> Spans
 
 
 def rename_role_spans(spans: Mapping[str, Spans], old: str, new: str) -> Mapping[str, Spans]:
-    """Return `spans` with the history of `old` moved to the name `new`, after any earlier history of that name."""
+    """Return `spans` with the member `old` renamed to `new`. Earlier history stored under `new` is preserved."""
     if old not in spans:
         return spans
     earlier = (span for span in spans.get(new, ()) if span.since_ns < spans[old][0].since_ns)
@@ -102,7 +102,7 @@ def _begin_span(spans: Spans, span: RoleSpan) -> Spans:
 def member_since_ns(state: ClusterState, node: str) -> EpochNs:
     """Return the time at which `node` last joined the cluster, or 0 if it is not a member.
 
-    The result goes back only as far as `state.role_spans`.
+    If the node joined before its retained history (`state.role_spans`) starts, the start of that history is returned.
     """
     latest = takewhile(lambda span: span.role is not None, reversed(state.role_spans.get(node, ())))
     return min((span.since_ns for span in latest), default=0)

@@ -36,9 +36,10 @@ _HALF_OF_SAMPLES: Final = 50
 _MIN_SLOW: Final = 2  # a busy leader sends a hundred requests during a single stall
 _MAX_DELAY_NS: Final = 10 * NS  # heuristic: the delay with a 200 ms heartbeat and no writes
 _MIN_LOSSY: Final = 4
-"""Minimum number of report intervals with both failed and successful requests that indicates packet loss.
+"""Minimum number of lossy report intervals before a link counts as losing packets.
 
-It must be more than two, because a brief partition produces one such interval when it starts and one when it ends.
+An interval is lossy if it has both failed and successful requests. The minimum must exceed two, because a brief
+partition produces one lossy interval when it starts and another when it ends.
 """
 
 
@@ -67,7 +68,7 @@ class Interval(NamedTuple):
     def delay_ns(self) -> int:
         """Time that `typical_ms` takes to reflect a latency change.
 
-        The value covers the last 100 requests, so it changes only after half of them have been replaced.
+        `typical_ms` covers the last 100 requests, so it changes only after half of them have been replaced.
         """
         return min(_MAX_DELAY_NS, _HALF_OF_SAMPLES * (self.at_ns - self.since_ns) // max(1, self.answered))
 
@@ -143,20 +144,27 @@ def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
 
 
 def is_fast(intervals: Sequence[Interval], below_ms: float) -> bool:
-    """Return whether the typical round trip of a link is known to be below `below_ms` in the last two intervals.
+    """Return whether a link's typical round trip was below `below_ms` in the last two intervals.
 
-    `intervals` are one follower's, from `find_intervals`. The server's median covers its last 100 requests. If the
-    intervals contain fewer than 50 responses, it mostly reflects older requests, so the result is False.
+    False if `intervals` contain fewer than 50 responses. The server's median covers its last 100 requests, so it would
+    mostly reflect older traffic.
+
+    Args:
+        intervals: One follower's intervals, from `find_intervals`.
+        below_ms: The round-trip threshold.
     """
     is_current = sum(interval.answered for interval in intervals) >= _HALF_OF_SAMPLES
     return is_current and all(0 < interval.typical_ms < below_ms for interval in intervals[-_MIN_SLOW:])
 
 
 def lossy_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
-    """Return the intervals with failed requests if a link shows packet loss; otherwise an empty sequence.
+    """Return the intervals with failed requests, or an empty sequence if the link is not losing packets.
 
-    `intervals` are one follower's, from `find_intervals`. At least four must have both failures and responses, and the
-    last failure must be less than `MIN_DURATION_NS` before the end of the last interval.
+    Packet loss requires at least four intervals with both failures and responses. It counts as over once the link has
+    had no failures for `MIN_DURATION_NS`.
+
+    Args:
+        intervals: One follower's intervals, from `find_intervals`.
     """
     failing = [interval for interval in intervals if interval.failed > 0]
     is_lossy = sum(interval.answered > 0 for interval in failing) >= _MIN_LOSSY

@@ -92,11 +92,13 @@ def is_behind(evidence: Evidence, node: str) -> bool:
 
 
 def is_starved(evidence: Evidence, node: str) -> bool:
-    """Return whether a member appears CPU-starved, with both status and metrics delayed by at least `STARVED_MS`.
+    """Return whether a member appears CPU-starved.
 
-    A slow disk or an overload delays only one of the two. Packet loss on the monitor's own network could delay both, so
-    the threshold is raised by `_RETRANSMISSION` round trips. The round-trip time is that of the fastest other member,
-    capped at `MAX_GEOGRAPHIC_RTT_MS`.
+    Both its status and its metrics must be delayed by at least `STARVED_MS`. A slow disk or an overload delays only one
+    of the two.
+
+    Packet loss on the monitor's own network could also delay both, so the threshold is raised by `_RETRANSMISSION`
+    round trips. The round-trip time is measured to the fastest other member and capped at `MAX_GEOGRAPHIC_RTT_MS`.
     """
     delays_ms = _delays_ms(evidence, node)
     if delays_ms is None or min(delays_ms) < STARVED_MS or _was_late(evidence):
@@ -125,15 +127,18 @@ def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
 def recent_measurements(evidence: Evidence, node: str) -> list[Measurement]:
     """Return the member's recent measurements, oldest first, or an empty list if the latest is stale.
 
-    The list goes back `REQUEST_TIMEOUT_NS + MEASUREMENT_VALID_NS`, or proportionally further if polling has been slowed
-    down.
+    The list covers the last `REQUEST_TIMEOUT_NS + MEASUREMENT_VALID_NS` nanoseconds. This window grows proportionally
+    if polling has been slowed down.
     """
     since_ns = evidence.now_ns - evidence.scale_duration(REQUEST_TIMEOUT_NS + MEASUREMENT_VALID_NS)
     return [measurement for measurement in evidence.measurements(node) if measurement.at_ns >= since_ns]
 
 
 def has_slow_syncs(evidence: Evidence, node: str) -> bool:
-    """Return whether a member's latest log syncs averaged at least `SLOW_SYNC_MS` and totalled over `HICCUP_MS`."""
+    """Return whether the member's log syncs are persistently slow.
+
+    The latest syncs must average at least `SLOW_SYNC_MS`. Their combined duration must also exceed `HICCUP_MS`.
+    """
     synced = (measurement for measurement in reversed(recent_measurements(evidence, node)) if measurement.syncs)
     slow = takewhile(lambda measurement: (measurement.sync_ms or 0) >= SLOW_SYNC_MS, synced)
     return sum(measurement.syncs * (measurement.sync_ms or 0) for measurement in slow) > HICCUP_MS
@@ -151,8 +156,9 @@ def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
 
     The estimate is the mean number of pending writes in the last three measurements, divided by the apply rate.
 
-    Return 0 if nothing is being applied, or if so few writes are pending that they may simply be in flight. The total
-    must reach `MIN_WAITING` in each measurement, and its median must exceed one write per node.
+    Return 0 if nothing is being applied, or if so few writes are pending that they may simply be in flight. To count as
+    waiting, the pending writes across `nodes` must total at least `MIN_WAITING` in each measurement. The median total
+    must also exceed one write per node.
     """
     counts = [[measurement.pending for measurement in evidence.measurements(node)[-3:]] for node in nodes]
     complete = [member_counts for member_counts in counts if len(member_counts) == 3]
@@ -191,8 +197,8 @@ def measured_twice(evidence: Evidence, node: str, field: str) -> bool:
 def keeps_failing(evidence: Evidence, node: str) -> bool:
     """Return whether the member's last two measurements show failed writes and a backlog that is not draining.
 
-    Failures alone are not enough: they may predate a recovery, and etcd also counts cancelled writes as failed, however
-    quickly the client cancels them.
+    Failures alone are not enough, because they can predate a recovery. In addition, etcd counts a cancelled write as
+    failed even if the client gave up immediately.
     """
     if not measured_twice(evidence, node, "failed"):
         return False
@@ -202,9 +208,9 @@ def keeps_failing(evidence: Evidence, node: str) -> bool:
 
 
 def stuck_since_ns(evidence: Evidence, node: str) -> int:
-    """Return the time of the oldest retained status that has the member's current commit index.
+    """Return the time since which the member's commit index has been unchanged, according to the retained statuses.
 
-    If the member has no valid status, return 1 (just after the epoch) to mean "long ago". The caller reserves 0 for
+    If the member has no valid status, return 1 (just after the epoch) to mean "long ago". Callers would read 0 as
     "never".
     """
     statuses = statuses_of(evidence, node)

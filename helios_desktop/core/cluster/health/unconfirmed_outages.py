@@ -56,7 +56,7 @@ def withdraw_unconfirmed_outages(
 
 
 def restore_withdrawn_outages(state: ClusterState) -> ClusterState:
-    """Restore withdrawn outages that a newly detected restart supports.
+    """Restore withdrawn outages if a newly detected node restart provides evidence for them.
 
     A restart may be detected late, because nodes can recover before their gateways do.
     """
@@ -78,7 +78,7 @@ def _has_restart(outage: Outage, state: ClusterState) -> bool:
 
 
 def _has_same_leader(outage: Outage, evidence: Evidence, leadership: Leadership) -> bool:
-    """Return whether no other leader or term has been seen since just before the outage."""
+    """Return whether the observed leader and term have stayed the same since just before the outage."""
     leaderships = {(leadership.leader, leadership.term)} if leadership.leader else set()
     for span in reversed(evidence.state.leaderships):
         leaderships.add((span.leader, span.term))
@@ -96,7 +96,10 @@ def _has_committed_while_silent(outage: Outage, evidence: Evidence, verdict: Wri
 
 
 def _have_all_kept_running(outage: Outage, evidence: Evidence) -> bool:
-    """Return whether the cluster was idle and every monitored voter is known not to have restarted."""
+    """Return whether every monitored voter is known to have kept running through a suspected outage.
+
+    Always False unless the cluster was idle (`Certainty.SUSPECTED`).
+    """
     if outage.certainty is not Certainty.SUSPECTED:
         return False
 

@@ -1,7 +1,7 @@
 """Detect unresponsive nodes when no peer reports are available.
 
-Silence is then the only symptom of a dead member. Messages must not claim that the node is down, since it may be just
-its gateway. A gateway that sends errors instead of statuses also counts as silent.
+Silence is then the only symptom of a dead member. User-facing text must not claim that the node is down, because the
+failure could be limited to its gateway. A gateway that sends errors instead of statuses also counts as silent.
 """
 
 from typing import Final
@@ -16,16 +16,16 @@ _MARGIN_NS: Final = 5 * NS // 2
 """Grace period before a server that has stopped sending counts as unresponsive.
 
 A server also stops sending when the monitor's token expires. The monitor tries to reconnect within 2 s, so the grace
-period is long enough to reveal this.
+period is long enough to tell an expired token from a failed server.
 """
 
 
 def silent_servers(evidence: Evidence) -> dict[str, ObserverState]:
     """Return the observers of members that are unresponsive while others are reporting, keyed by node ID.
 
-    A server that has never responded cannot be matched to a member. If there are at least as many silent,
-    unidentified servers as members without a server, those members count as unresponsive too. They are all mapped to
-    the unidentified server that failed last.
+    A server that has never responded cannot be matched to a member. Unmatched members therefore count as unresponsive
+    if there are enough silent, unidentified servers to account for all of them. These members are all mapped to the
+    unidentified server that failed last.
     """
     if evidence.has_peer_reports or not evidence.valid_observers:
         return {}

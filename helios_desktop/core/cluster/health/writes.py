@@ -32,7 +32,7 @@ from helios_protocol.timestamps import NS
 
 _MIN_IDLE_NS: Final = 5 * NS  # heuristic: shorter pauses are not worth reporting, even without a baseline
 _SUSPICIOUS_NS: Final = 600 * NS
-"""Time after regular writes stop during which the monitor suspects a stall rather than an idle cluster.
+"""Time for which a pause in regular writes is treated as a possible stall.
 
 In this period, the cluster is reported as idle only if metrics show that no writes are pending. The value is an
 arbitrary round number.
@@ -72,7 +72,7 @@ class WriteVerdict(Struct, frozen=True, gc=False):
 
     @property
     def is_probably_stopped(self) -> bool:
-        """Whether too many members are unresponsive for a quorum, and nothing has been committed since."""
+        """Whether too few members respond to form a quorum, and commits have stopped."""
         return self.name == "silent_quorum"
 
     @property
@@ -141,7 +141,7 @@ class _WriteFacts:
     def slow_syncers(self) -> tuple[str, ...]:
         """Voters with slow log syncs, or an empty tuple if a quorum can be formed without them.
 
-        A slow disk also delays a voter's statuses, so its log syncs are the only evidence that it is making progress.
+        Progress is inferred from log sync metrics alone, because a slow disk also delays the voter's statuses.
         """
         slow = tuple(
             node
@@ -212,7 +212,10 @@ class _WriteFacts:
 
     @property
     def quorum_is_lost(self) -> bool:
-        """Whether too many voters are lost for a quorum, and no leader has been seen to commit without them."""
+        """Whether so many voters are lost that the rest cannot form a quorum.
+
+        False if a leader has nevertheless been seen to commit without the lost voters.
+        """
         evidence = self.evidence
         lost = sum(self.members[node].is_lost for node in self.evidence.voters)
         has_committed = self.silent_quorum_ns and commits.has_committed_since(evidence, self.silent_quorum_ns)
@@ -221,7 +224,10 @@ class _WriteFacts:
 
     @cached_property
     def silent_quorum_ns(self) -> int:
-        """Time at which unresponsive and blocked members together left the cluster without a quorum, or 0."""
+        """Time at which the quorum was lost because members were unresponsive or blocked.
+
+        0 if no voter is unresponsive, or if the remaining voters can still form a quorum.
+        """
         evidence = self.evidence
         # Members with an unrecognized role may or may not vote, so check the quorum both ways.
         certain_voters = evidence.voters - evidence.with_other_role
@@ -264,10 +270,10 @@ class _WriteFacts:
 
     @property
     def stalled_since(self) -> bool:
-        """Whether writes have stalled since the last observed write, which then no longer shows that they work.
+        """Whether writes have stalled since the last observed write.
 
-        This requires an ongoing outage that started after that write. In addition, either recent reports must confirm
-        the stall, or a member that claims to be leader must be blocked.
+        Requires an ongoing outage that started after that write. The stall must also be confirmed, either by recent
+        reports or by a blocked member that claims to be leader.
         """
         evidence = self.evidence
         advances = self.history.advances
@@ -341,9 +347,9 @@ class _WriteFacts:
 
     @property
     def sees_only_followers(self) -> bool:
-        """Whether the latest term has had a write, but all members that report from that term are followers.
+        """Whether a write was observed in the latest term, but only followers are reporting.
 
-        Always False if followers name their leader in their statuses.
+        Members still in an earlier term are ignored. Always False if followers name their leader in their statuses.
         """
         observers = self.evidence.valid_observers.values()
         term = max(observer.report.latest_term or 0 for observer in observers)
@@ -358,7 +364,11 @@ class _WriteFacts:
 
     @cached_property
     def wrote_just_now(self) -> bool:
-        """Whether the latest statuses showed a write. If there is no leader, the write must be more recent to count."""
+        """Whether a write was observed in the last 2 s (longer if polling has been slowed down).
+
+        The window is extended by one status period while there is a working leader. Always False if a busy cluster has
+        stopped committing.
+        """
         period_ns = self.evidence.capabilities.status_period_ns if self.has_working_leader else 0
         return self.quiet_ns <= period_ns + self.evidence.scale_duration(2 * NS) and not self.has_paused
 
@@ -406,8 +416,8 @@ class _WriteFacts:
     def awaits_quorum(self) -> bool:
         """Whether a probable outage is still open, and fewer than a quorum of voters are reporting.
 
-        Checking for unresponsive members is not enough. A member loses that label without recovering while the monitor
-        reconnects, or when its address is removed.
+        Checking for unresponsive members is not enough. A member that is still down stops counting as unresponsive
+        while the monitor reconnects, or when its address is removed.
         """
         evidence = self.evidence
         outages = evidence.state.outages

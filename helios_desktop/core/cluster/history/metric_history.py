@@ -32,7 +32,7 @@ MAX_NAMES: Final = 64
 _MAX_LINES: Final = 7 * MAX_NAMES
 """Maximum number of metric and node combinations. Clusters with more than seven nodes track fewer names."""
 _IDLE_S: Final = 300.0
-"""Time a metric must be unchanged before a changing metric can evict it, which prevents thrashing."""
+"""Time without a change after which a metric counts as idle and can be evicted. The delay prevents thrashing."""
 _RESENT: Final = " resent"
 
 
@@ -54,7 +54,10 @@ def choose_metrics(store: SeriesStore, state: ClusterState, names: Collection[st
 
 
 def sample_metrics(store: SeriesStore, before: ClusterState, after: ClusterState, observer: ObserverState) -> None:
-    """Record the metric samples that a server sent between two states, and end its stale series."""
+    """Record the metric samples that a server sent between two states.
+
+    Also end the series of any of the server's metrics that have become stale.
+    """
     old_observer = before.observers.get(observer.name) or ObserverState(observer.name)
     is_sent = observer.report.metrics is not old_observer.report.metrics
     if is_sent and not observer.connection.is_catching_up:
@@ -83,7 +86,10 @@ def sample_metrics(store: SeriesStore, before: ClusterState, after: ClusterState
 def _admit_changed(
     store: SeriesStore, before: ClusterState, old_metrics: Mapping[str, Metric], new_metrics: Mapping[str, Metric]
 ) -> None:
-    """Start tracking metrics that have just changed, evicting constant metrics first and then idle ones."""
+    """Start tracking metrics whose value has just changed.
+
+    If space is needed, metrics that have never changed are evicted first, then metrics unchanged for `_IDLE_S`.
+    """
     names = names_with_history(store)
     changed_names = [
         name for name, metric in new_metrics.items() if name in old_metrics and metric.value != old_metrics[name].value
@@ -203,10 +209,10 @@ def _add_total(
 
 
 def _drop_oldest(store: SeriesStore, names: set[str], limit: int) -> None:
-    """Evict the history of metrics that are no longer sampled, except for the `limit` most recent ones.
+    """Evict the oldest histories of metrics that are no longer sampled.
 
-    `names` are the metrics that are still sampled. Without a limit, a server that keeps sending new names would make
-    the store grow without bound.
+    The metrics in `names` are still sampled and are never evicted. Of the others, the `limit` most recent are kept.
+    This bounds the store's size when a server keeps sending new metric names.
     """
     ended = sorted((series.last_s, key) for key, series in store.of_kinds(*METRIC_KINDS) if key.name not in names)
     newest_first = dict.fromkeys(key.name for _last_s, key in reversed(ended))

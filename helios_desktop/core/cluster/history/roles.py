@@ -1,7 +1,7 @@
 """Derive role and leadership intervals from the cluster state.
 
-The state records a `RoleSpan` at each change; this module converts spans into intervals with a start and an end. An
-interval is marked as having a leader, or as leaderless, only if that is confirmed. All other time is unknown.
+The state records a `RoleSpan` at each change; this module converts spans into intervals with a start and an end.
+Periods in which neither a leader nor the absence of one is confirmed are marked as unknown.
 """
 
 from bisect import bisect_right
@@ -105,7 +105,10 @@ def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
 
 
 def _flatten(layers: Sequence[Sequence[LeadershipInterval]], state: ClusterState) -> tuple[LeadershipInterval, ...]:
-    """Merge layers into consecutive intervals. Earlier layers take precedence, and uncovered time is unknown."""
+    """Merge several sequences of intervals into one sequence without gaps or overlaps.
+
+    Where intervals overlap, the sequence listed first in `layers` wins. Gaps are filled with unknown-leader intervals.
+    """
     edges_ns = {edge_ns for interval in chain(*layers) for edge_ns in (interval.since_ns, interval.until_ns)}
     first_ns = kept_since_ns(state) or min(edges_ns, default=state.now_ns)
     unknown = LeadershipInterval(None, None, 0, 0, is_known=False)
@@ -143,8 +146,8 @@ def _uncertain_ends(
 ) -> Iterator[LeadershipInterval]:
     """Yield the periods after leaderless outages in which the leader is unknown.
 
-    A leadership span ends only when the monitor detects the leader's loss, which may be after the confirmed part of the
-    outage. The time in between must not be attributed to the old leader.
+    The old leader's span ends only when the monitor detects the loss, so it can extend past the confirmed part of the
+    outage. That extra time must not be attributed to the old leader.
     """
     for interval in leaderless:
         old = _interval_at(with_leader, interval.until_ns)

@@ -243,10 +243,9 @@ def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverSt
 
 
 def _slow_valid_s(interval_ns: int) -> float | None:
-    """Return an extended validity period in seconds for samples from a server that reports infrequently.
+    """Return how many seconds a sample stays valid if its server reports only every `interval_ns`.
 
-    `interval_ns` is the time between the server's reports. If it is at most twice `STATUS_PERIOD_NS`, no extension is
-    needed and the result is None.
+    Return None if `interval_ns` is at most twice `STATUS_PERIOD_NS`, because the default validity is then long enough.
     """
     return valid_for_s(interval_ns) if interval_ns > 2 * STATUS_PERIOD_NS else None
 
@@ -285,7 +284,7 @@ def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKin
     """Yield kind, name, RPC and statistics for each series that has a new measurement.
 
     Percentiles cover the last 100 RPCs regardless of age. A gateway therefore repeats stale values while a peer is
-    unresponsive, and repeats vote latencies until the next election.
+    unresponsive, and repeats vote latencies until the next election. These repeated values are skipped.
     """
     old_peers = before.peers or {}
     peers = after.peers or {}
@@ -355,10 +354,10 @@ def _find_fallback_observer(state: ClusterState) -> ObserverState | None:
 
 
 def _follower_key_observer(state: ClusterState, observer: ObserverState) -> str | None:
-    """Return the `SeriesKey.observer` under which to store a follower's samples.
+    """Return the `SeriesKey.observer` under which to store a follower's samples, or None to skip them.
 
-    Return None if the samples should be skipped, because the leader is reporting its own, or the node is stopped or has
-    reported no role.
+    The samples are skipped while the leader is reporting. They are also skipped if the follower is stopped or has not
+    reported a role.
     """
     has_leader = any(
         other.node is not None and other.node == state.health.leader and not other.freshness.is_stale

@@ -103,9 +103,9 @@ class SeriesKey(Struct, frozen=True, order=True):
 
     @property
     def is_state(self) -> bool:
-        """Whether each value applies from its own time until the next sample.
+        """Whether each value holds until the next sample, as a gauge's value does.
 
-        In contrast, a mean or rate describes the time before its sample.
+        In contrast, a mean or rate describes the interval leading up to its sample.
         """
         return self.kind == "gauge" or (self.kind == "rpc_range" and self.stat in RANGE_STATS)
 
@@ -165,8 +165,8 @@ class SeriesTail(Struct, frozen=True, gc=False, omit_defaults=True):
 
         Args:
             time_s: Seconds since the Unix epoch.
-            known: Samples known to belong to the earlier part, or None. Samples at exactly `time_s` go into the later
-                part, except for as many as `known` contains at that time.
+            known: Samples known to belong to the earlier part, or None. Used to break ties: if `known` has N samples at
+                exactly `time_s`, the first N samples at that time go into the earlier part.
 
         Raises:
             ValueError: The bytes are not floats.
@@ -352,11 +352,14 @@ class Series:
     def append(
         self, time_s: float, value: float, *, origin: str, is_after_gap: bool, valid_s: float | None = None
     ) -> None:
-        """Add a sample, starting a new segment after a gap, an expired value or a change of `origin`.
+        """Add a sample.
+
+        The sample starts a new line segment if it follows a gap, if the previous value has expired, or if `origin` has
+        changed.
 
         Args:
             time_s: Seconds since the Unix epoch. A sample older than the last one is ignored.
-            value: The sample is ignored if this is NaN, infinite or too large to plot.
+            value: The measured value. Ignored if NaN, infinite or too large to plot.
             origin: Any label for the reporter, such as "node1". It is compared with the previous sample's label.
             is_after_gap: Whether data is known to be missing since the last sample.
             valid_s: The value's validity period. Use infinity to keep it current until `end` is called, or None for a

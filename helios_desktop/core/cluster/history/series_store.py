@@ -188,7 +188,9 @@ def versions(store: SeriesStore) -> Versions:
 
 
 def new_samples(store: SeriesStore, since: Versions) -> bytes:
-    """Encode the retained samples added since `versions` was called, plus any values that are still current.
+    """Encode the samples added since an earlier call to `versions`.
+
+    A series with no new samples contributes its last sample if that value is still current.
 
     Args:
         store: The cluster's series.

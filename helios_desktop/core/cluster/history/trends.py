@@ -15,14 +15,16 @@ _STEPS: Final = 10_000
 
 
 def catch_up_s(lag: SeriesLike, at_s: float) -> float | None:
-    """Estimate the seconds until a member catches up, by extrapolating its lag over the `TREND_S` before `at_s`.
+    """Estimate the number of seconds until a member catches up.
+
+    The estimate extrapolates the lag's trend during the `TREND_S` seconds before `at_s`.
 
     Args:
         lag: A member's lag in entries.
         at_s: Seconds since the Unix epoch. Later samples are ignored.
 
     Returns:
-        The estimate, 0 if there is no lag, or None if the lag is not shrinking or there are too few samples.
+        The estimate, which is 0 if there is no lag. None if the lag is not shrinking or there are too few samples.
     """
     since_s = at_s - TREND_S
     breaks_s = lag.breaks_s[lag.breaks_s <= at_s]
@@ -47,13 +49,14 @@ def catch_up_s(lag: SeriesLike, at_s: float) -> float | None:
 
 
 MAX_SAMPLE_SPAN_S: Final = 7.5
-"""Maximum time span that one sample represents: one and a half status periods."""
+"""Maximum time span that one sample covers: 1.5 status periods."""
 
 
 def longest_gap_s(times_s: Array, since_s: float, until_s: float) -> float:
     """Return the length of the longest gap in the samples within a period, or 0 if there is no gap.
 
-    A gap must exceed both 5 s and three median intervals. The time before the first sample does not count.
+    A pause counts as a gap if it is longer than 5 s and longer than three times the median sampling interval. The time
+    before the first sample does not count.
 
     Args:
         times_s: The times of the samples, sorted, in seconds since the Unix epoch.

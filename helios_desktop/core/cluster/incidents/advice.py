@@ -30,7 +30,7 @@ TimeText = Callable[[EpochNs], str]
 def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns: EpochNs | None = None) -> list[Step]:
     """Return the advice for the main fault of an incident, and the first step for each other cause.
 
-    Commands are for a POSIX shell. A command is omitted if one of its values is unknown or unusual.
+    Commands are for a POSIX shell. A command is omitted if one of its arguments is unknown or not safe for a shell.
 
     Args:
         incident: An open or a closed incident.
@@ -55,8 +55,8 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
 def _affected_nodes(incident: Incident, fault: Fault) -> list[str]:
     """Return the members whose faults in the incident are similar to `fault`.
 
-    `fault.node` comes first, because the advice combines the first member's name with the timestamps of `fault`, and
-    both must refer to the same member.
+    `Incident.alike` defines similarity. `fault.node` is listed first, because the advice shows the timestamps of
+    `fault` next to the first member's name.
     """
     return sorted(nodes_of(incident.alike(fault)), key=lambda node: node != fault.node)
 
@@ -163,7 +163,9 @@ def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
 
 
 def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step]:
-    """Return the advice for a member's ongoing faults, falling back to advice for high lag, if any.
+    """Return the advice for a member's ongoing faults.
+
+    If there is no such advice and the member is lagging, return advice about its lag instead.
 
     Args:
         node: The member's ID.
@@ -236,7 +238,10 @@ def _lag_steps(state: ClusterState, node: str) -> Iterator[Step]:
 
 
 def _find_hosts(state: ClusterState) -> dict[str, str]:
-    """Map member IDs to host names, falling back to the ID if members share a host, as in the demo."""
+    """Map member IDs to host names.
+
+    A member maps to its own ID if its host is unknown or shared with another member, as in the demo.
+    """
     hosts = {node: host_of(state, node) for node in state.members}
     counts = Counter(hosts.values())
     return {node: host if host and counts[host] == 1 else node for node, host in hosts.items()}

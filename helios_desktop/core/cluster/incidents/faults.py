@@ -1,4 +1,7 @@
-"""Derive per-member faults and their time ranges from an incident's spans. Rules never depend on the result."""
+"""Derive per-member faults and their time ranges from an incident's spans.
+
+Faults are computed from the rules' findings and are never fed back into the rules.
+"""
 
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
@@ -23,12 +26,12 @@ FOR_S: Final = 2.9
 The value is three ticks, minus a margin for jitter. A normal etcd election is shorter, so it raises no alert.
 """
 _FLICKER_S: Final = 1.5
-"""Duration below which a cause is considered transient, and reported only if there is no other cause."""
+"""Duration below which a cause counts as transient. Transient causes are dropped if there is a significant one."""
 _MEANINGFUL_S: Final = 10
 _MEANINGFUL_SHARE: Final = 0.2
-"""Threshold for ignoring a brief cause that overlaps a much longer cause on the same member.
+"""Minimum duration of a cause, as a fraction of the longest overlapping cause on the same member.
 
-The threshold is a fraction of the longer cause's duration. Causes that last at least `_MEANINGFUL_S` are never ignored.
+A shorter cause is ignored, unless it lasts at least `_MEANINGFUL_S` or has `is_essential` set.
 """
 _AFTERMATH_NS: Final = 15 * NS
 """Maximum time by which an effect, such as stopped writes, may outlast its cause.
@@ -126,7 +129,7 @@ def find_faults(spans: Sequence[FindingSpan]) -> tuple[Fault, ...]:
 
 
 def with_observed_faults(incident: Incident) -> Incident:
-    """Return the incident with the individual faults that make up its patterns added to `faults`.
+    """Return the incident with `faults` expanded to include the individual faults behind each pattern.
 
     For example, a crash loop is a pattern, and each of its restarts is an individual fault.
     """
@@ -142,7 +145,10 @@ def with_observed_faults(incident: Incident) -> Incident:
 
 
 def is_pattern(problem: Fault | FindingSpan) -> bool:
-    """Return whether a fault or span comes from a pattern rule, or False if the rule is unknown."""
+    """Return whether a fault or span describes a recurring pattern, such as a crash loop.
+
+    Return False if its rule is unknown.
+    """
     return problem.cause in RULES and RULES[problem.cause].is_pattern
 
 

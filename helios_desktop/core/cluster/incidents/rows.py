@@ -97,10 +97,12 @@ def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False)
 
 
 def episode_rows(row: IncidentRow) -> list[IncidentRow]:
-    """Split an incident's row into one row per episode (`episodes_of`), for a list whose rows cannot be expanded.
+    """Split an incident's row into one row per episode (see `episodes_of`).
+
+    Used by flat lists, in which a row cannot be expanded to show its episodes.
 
     Returns:
-        The rows, oldest first, or `[row]` if there is only one episode or a fault has a cause that is not in `RULES`.
+        The rows, oldest first. The result is `[row]` if there is only one episode or a cause is missing from `RULES`.
     """
     incident = row.incident
     if any(fault.cause not in RULES for fault in incident.faults):
@@ -137,7 +139,7 @@ def _other_effect(incident: Incident) -> str:
 
 
 def can_affect_writes(incident: Incident) -> bool:
-    """Return whether any of the incident's faults has `Scope.CAUSE`, and so may affect writes."""
+    """Return whether the incident includes a kind of fault that can affect writes (a rule with `Scope.CAUSE`)."""
     return any(fault.cause in RULES and RULES[fault.cause].scope is Scope.CAUSE for fault in incident.faults)
 
 

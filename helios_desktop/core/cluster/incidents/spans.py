@@ -18,8 +18,8 @@ WHOLE_CLUSTER: Final = ""
 _MAX_TICK_NS: Final = 5 * NS
 """Maximum time that one tick can add to a span's observed duration (`held_s`).
 
-The limit exceeds the alert threshold (`faults.FOR_S`), so a problem still raises an alert if ticks are delayed and only
-two of them detect it.
+When ticks are delayed, a problem might be seen on only two of them. The limit is above the alert threshold
+(`faults.FOR_S`), so such a problem still raises an alert.
 """
 _UNSEEN_NS: Final = 15 * NS
 """Time without data after which a fault's end time counts as unknown: three gateway status periods."""
@@ -107,7 +107,10 @@ class TickFindings:
         return replace(span, is_end_seen=is_end_seen, ending=self._ending(span))
 
     def recent_spans(self) -> tuple[FindingSpan, ...]:
-        """Return the new `ClusterState.recent_findings`: the latest spans per rule and member, up to 10 min old."""
+        """Return the updated value for `ClusterState.recent_findings`.
+
+        It holds the latest spans for each rule and member. Spans last seen more than 10 minutes ago are dropped.
+        """
         recent = self.context.state.recent_findings
         latest = {(span.cause, span.node, span.is_past): span for span in recent}
         for span in self.spans.values():
@@ -160,7 +163,7 @@ class TickFindings:
 
         Args:
             at_ns: The reference time.
-            within_ns: The maximum time between the end of that leadership and `at_ns`.
+            within_ns: Return None if that member stopped leading more than this long before `at_ns`.
         """
         for span in reversed(self.context.state.leaderships[-20:]):
             was_elected = span.elected_ns is None or span.elected_ns < at_ns

@@ -21,7 +21,9 @@ Part = Sequence[Fault]
 
 
 def title_of(faults: Sequence[Fault]) -> Title:
-    """Build an incident's title, summarizing the least important faults as a count if there are too many.
+    """Build an incident's title from its faults.
+
+    If there are too many faults to name, the least important ones are only counted.
 
     Args:
         faults: At least one fault, oldest first, all with a cause in `RULES`.
@@ -43,7 +45,7 @@ def title_of(faults: Sequence[Fault]) -> Title:
 def _recurrence_key(fault: Fault) -> tuple[str, str]:
     """Return the key that groups recurrences of a fault: its cause and node.
 
-    The node is omitted for rules with `disturbs` set, because such faults move between members.
+    The node is "" for faults that disrupt running members (`Rule.disturbs`), because such faults move between members.
     """
     return fault.cause, "" if RULES[fault.cause].disturbs else fault.node
 
@@ -188,7 +190,9 @@ def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_l
 
 
 def duration_of(part: Part) -> str:
-    """Format the faults' duration, such as `for at least 20 s`, or return "" if ongoing, unknown or under 1 s.
+    """Format the duration of a group of faults, such as `for at least 20 s`.
+
+    Return "" if any fault is ongoing, or if the duration is unknown or under 1 s.
 
     Args:
         part: At least one fault, oldest first, as from `parts_of`.

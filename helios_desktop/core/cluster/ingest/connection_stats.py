@@ -286,7 +286,10 @@ def slow_link_event(observer: ObserverState, node: str, observation: Observation
 
 
 def add_gap(gaps: Gaps, gap: Gap) -> Gaps:
-    """Append a gap. At `MAX_SPANS`, evict the oldest closed gap, or the oldest gap if all are open."""
+    """Return `gaps` with `gap` appended, keeping at most `MAX_SPANS` entries.
+
+    If space is needed, the oldest closed gap is evicted. If all gaps are open, the oldest open gap is evicted.
+    """
     if len(gaps) < MAX_SPANS:
         return (*gaps, gap)
     oldest = next((index for index, other in enumerate(gaps) if other.until_ns is not None), 0)
@@ -397,7 +400,7 @@ def gaps_after(
 def _gaps_after_phase_change(
     state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation
 ) -> tuple[Gaps, Gap | None]:
-    """Open a gap when a connection is lost or cannot be made, and end it when it is live again."""
+    """Open a gap when a connection drops or fails, and close the gap once the connection is live again."""
     gaps = state.gaps
     now_ns = observation.received_ns
     if after.connection.phase in RECEIVING:
@@ -420,7 +423,8 @@ def _gaps_after_phase_change(
 def is_failure_a_gap(state: ClusterState, observer: ObserverState) -> bool:
     """Return whether a failed connection attempt counts as a data gap.
 
-    Automatically discovered members are exempt, because the monitor may never be able to reach them.
+    Attempts to reach automatically discovered members do not count, because those members might never be reachable from
+    the monitor.
     """
     return not (observer.capabilities.lists_servers and state.members)
 
@@ -431,7 +435,7 @@ def is_reported_down(observer: ObserverState) -> bool:
 
 
 def is_missing_status(observer: ObserverState, now_ns: EpochNs, within_ns: int = STATUS_OVERDUE_NS) -> bool:
-    """Return whether an expected WebSocket status message has failed to arrive for longer than `within_ns`.
+    """Return whether a WebSocket status message is expected, but none has arrived in the last `within_ns`.
 
     No status is expected if the Status topic is off, the connection is not live, or the gateway reports that its node
     is stopped.
@@ -452,7 +456,7 @@ def missing_status_cause(observer: ObserverState, now_ns: EpochNs) -> Cause:
 
     Returns:
         `RAFT_NOT_ENABLED`, `STATUS_TIMED_OUT`, `STATUS_BY_REST` (statuses arrive only by REST) or `NO_STATUS`.
-        `Cause.NONE` if no status is overdue or expected, or the member is defragmenting.
+        `Cause.NONE` if no status is expected or overdue, or if the member is defragmenting.
     """
     if observer.raft_disabled is not None and _expects_status(observer):
         return Cause.RAFT_NOT_ENABLED

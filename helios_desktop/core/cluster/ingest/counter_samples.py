@@ -24,9 +24,10 @@ A rate computed from their arrival times would be misleading.
 
 
 def is_rate_interval(observer: ObserverState, passed_ns: int) -> bool:
-    """Return whether `passed_ns`, the time between two statuses, is at least half of the server's status period.
+    """Return whether two statuses that are `passed_ns` apart can be used to compute a commit rate.
 
-    A shorter interval gives no useful rate, because entries are committed in bursts.
+    They must be at least half of the server's status period apart. A shorter interval gives no useful rate, because
+    entries are committed in bursts.
     """
     return passed_ns >= observer.capabilities.status_period_ns // 2
 

@@ -33,7 +33,8 @@ def fill_push(state: ClusterState, observer: ObserverState, body: Body) -> tuple
         body: The message. Anything but a `StateChange` or a `PeerChange` is returned unchanged.
 
     Returns:
-        The body, and the field that is still missing and may come from a later status: "term", "address" or "".
+        A `(body, missing)` pair. `missing` is "term" or "address" if a later status still has to supply that field, and
+        "" otherwise.
     """
     if type(body) is StateChange:
         old_state = body.old_state
@@ -129,8 +130,8 @@ def complete_pushes(state: ClusterState, after: ObserverState, observation: Obse
 def remember_events(state: ClusterState, events: list[Event], missing: str) -> ClusterState:
     """Return the state with `pending_events` updated, so that later reports can be matched to these events.
 
-    An event is tracked if a second report may follow: an inferred change that the gateway may still push, a pushed
-    change with a missing field, or any peer change. The oldest entries are evicted when the size limits are exceeded.
+    An event is tracked if a second report of the same change might follow. This applies to inferred changes, incomplete
+    pushed changes and all peer changes. The oldest entries are evicted when the size limits are exceeded.
 
     Args:
         state: The state after an observation.

@@ -19,7 +19,10 @@ from helios_protocol.messages import CustomMetrics, Metric, StateChange
 from helios_protocol.topics import Topic
 
 SUSPENDED_AFTER_NS: Final = 10_000_000_000
-"""Tick interval that indicates a suspend. Ticks arrive every second, and high load delays them by less than this."""
+"""Gap between ticks that indicates that the machine slept or the process was frozen.
+
+Ticks normally arrive every second, and high load alone does not delay them this long.
+"""
 
 
 def inferred(event_type: str, node: str, body: Fact, observation: Observation, before: Observation | None) -> Event:
@@ -90,8 +93,8 @@ def status_timeout(observer: ObserverState, observation: Observation) -> Event |
     This function does not check whether the timeout was already reported.
 
     Returns:
-        The event, or None if the observer is not stale, its node is unknown or reported as stopped, or the Status topic
-        is turned off or was only just turned on.
+        The event, or None if the observer is not stale or its node is unknown. Also None if the silence is expected:
+        the node is reported as stopped, or the Status topic is off or was only just turned on.
     """
     now_ns = observation.received_ns
     subscription = observer.traffic.topics[Topic.STATUS]

@@ -1,4 +1,4 @@
-"""Derive per-interval mean latency from statistics that are detected to be cumulative.
+"""Detect cumulative latency statistics, and derive the mean latency of each interval from them.
 
 The Helios protocol does not specify which period the count, average, minimum and maximum cover. In a cumulative
 average, a spike appears as a slow climb or not at all.
@@ -27,7 +27,9 @@ _MAX_ERROR: Final = 0.1
 
 
 def next_mean(previous: IntervalMean, old: Stats | None, new: Stats, now_ns: EpochNs) -> IntervalMean:
-    """Derive the mean latency of one RPC type between two messages from their cumulative counts and averages.
+    """Compute one RPC type's mean latency for the interval between two messages.
+
+    The mean is derived from the cumulative count and average in each message.
 
     Args:
         previous: The previous result, or `IntervalMean()` for the first call.

@@ -35,9 +35,9 @@ _ABSENT_NS: Final = 30 * NS
 _MAX_MS: Final = 1e12
 _KEPT_VALUES: Final = 60
 _MAX_INTERVAL_NS: Final = 60 * NS
-"""Maximum weight of one sample in the baseline, which is a time-weighted median.
+"""Maximum time that one sample can account for in the baseline, which is a time-weighted median.
 
-During a longer gap between samples, the server may have been offline or a follower, so the sample does not represent
+During a longer gap between samples, the server might have been offline or a follower, so the sample does not represent
 all of that time.
 """
 _MAX_LEVELS: Final = 32
@@ -101,7 +101,10 @@ def _medians(report: MemberReport, latency: Latency) -> Iterator[_Measurement]:
 
 
 def _has_new_responses(contact: Contact) -> bool:
-    """Return whether a peer has new responses, excluding those to requests that hung while it was unreachable."""
+    """Return whether a peer has answered more requests since the previous sample.
+
+    Late responses to requests that hung while the peer was unreachable do not count.
+    """
     counts = contact.counts
     return len(counts) > 1 and counts[-1].answered > counts[-2].answered and counts[-1].typical_ms > 0
 

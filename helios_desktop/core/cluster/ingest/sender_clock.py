@@ -18,8 +18,9 @@ _NS_PER_US: Final = 1_000
 def next_clock(clock: SenderClock, timestamp: str, now_ns: EpochNs) -> SenderClock:
     """Update the estimated transit delay from a new message's timestamp and arrival time.
 
-    If timestamps have one-second resolution, the fractional second is estimated from the arrival time. The delay is
-    left unchanged if it is still consistent with the timestamp, or if the timestamp is missing, frozen or has jumped.
+    If timestamps have one-second resolution, the fractional second is estimated from the arrival time. The estimated
+    delay changes only if the timestamp contradicts it. A timestamp that is missing, frozen or has jumped does not
+    affect the delay.
 
     Args:
         clock: The result for the previous message of this type, or `SenderClock()` for the first.

@@ -32,7 +32,10 @@ class SentMetric(NamedTuple):
 
 
 def last_off_ns(state: ClusterState, topic: Topic | None) -> float:
-    """Return the time at which a topic was last re-enabled, `inf` if it is off, or `-inf` if it was never off."""
+    """Return the end of the last period in which a topic was turned off.
+
+    Return `inf` if the topic is still off. Return `-inf` if it was never off or if `topic` is None.
+    """
     if topic is None or not state.off_spans:
         return -math.inf
     spans = off_spans(state, topic)
@@ -92,7 +95,10 @@ def current_metrics(state: ClusterState, observer: ObserverState) -> Mapping[str
 
 
 def _uninterrupted_since_ns(observer: ObserverState, last: Sourced[Any], now_ns: int) -> float:
-    """Return the start of uninterrupted reporting by the current process, or infinity if it is not reporting."""
+    """Return the time since which a server has been reporting without a reconnect or restart.
+
+    Return infinity if the server is not currently reporting.
+    """
     connection = observer.connection
     report = observer.report
     if connection.phase not in CONNECTED or report.stopped is not None:

@@ -31,7 +31,7 @@ def health_without_status(state: ClusterState) -> ClusterHealth | None:
     """Return the placeholder health to show while the Status topic is off, or None if health can be evaluated.
 
     The other messages are not enough to evaluate health. After the topic is turned on again, the health stays unknown
-    until the connected servers have sent a status, for at most `STALE_AFTER_NS`.
+    until the connected servers have sent a status or `STALE_AFTER_NS` has elapsed.
     """
     if not state.off_spans:
         return None

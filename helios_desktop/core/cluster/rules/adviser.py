@@ -62,7 +62,7 @@ class Adviser:
         )
 
     def missing_metrics(self) -> str:
-        """Return advice for a server that reports its status but no metrics, or "" if there is none."""
+        """Return advice for a server that reports its status but no metrics. The default, "", means no advice."""
         return ""
 
     def missing_status(self, _report: MemberReport, /) -> str:

@@ -27,8 +27,8 @@ def address_arguments(state: ClusterState, node: str) -> dict[str, str]:
     """Return the placeholder values for `fill`, from the address of `node` in the cluster's member list.
 
     Returns:
-        "host", and if the port is known, "port" and "endpoint" (`host:port`). Empty if the host is unknown, or not safe
-        for a shell.
+        A dict with the key "host". If the port is known, it also has "port" and "endpoint" (`host:port`). The dict is
+        empty if the host is unknown or not safe for a shell.
     """
     host = host_of(state, node)
     if not PLAIN_HOST.fullmatch(host):

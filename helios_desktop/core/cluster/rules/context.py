@@ -48,7 +48,10 @@ class RuleContext:
 
     @property
     def outage_since_ns(self) -> EpochNs | None:
-        """Upper bound on the start time of the most recent outage, even if it has ended, or None if there was none."""
+        """The latest possible start time of the most recent outage, whether ongoing or ended.
+
+        None if there has been no outage.
+        """
         return self.state.outages[-1].began_ns.latest if self.state.outages else None
 
     def recent(self, node: str = "", cause: str = "", within_ns: int = KEEP_FIRING_NS) -> FindingSpan | None:
@@ -69,7 +72,7 @@ class RuleContext:
         return None
 
     def during_loss(self, node: str, cause: str) -> FindingSpan | None:
-        """Return a finding by the rule `cause` for `node` since the member was lost, or None.
+        """Return a finding that the rule `cause` produced during the current loss of `node`, or None.
 
         `node` must be a key of `members`. The loss starts at `MemberHealth.since_ns`.
         """

@@ -31,10 +31,10 @@ def local_clues(context: RuleContext, cause: str, text: str) -> tuple[Clue, ...]
 
 
 def unknown_members(context: RuleContext, node: str) -> list[str]:
-    """Return the sorted IDs of the members that `node` should have in its member list, but does not.
+    """Return the sorted IDs of the members that are missing from the member list of `node`.
 
-    The list should contain every member that another node lists or that was recently added, except members that have
-    since been removed. The result is empty if the server replicates membership changes, or `node` has no valid list.
+    A member is expected if another node lists it or it was recently added. Members that have since been removed are not
+    expected. The result is empty if the server replicates membership changes, or if `node` has no valid member list.
     """
     lists = {
         other: {member.id for member in observer.report.members.value}

@@ -132,7 +132,7 @@ Condition = Callable[[RuleContext], Iterable[Finding]]
 
 
 def is_participating(context: RuleContext, node: str) -> bool:
-    """Return whether `node`, a key of `context.members`, is `Reachability.REACHABLE`. Unknown counts as False."""
+    """Return whether a member is known to be reachable. `node` must be a key of `context.members`."""
     return context.members[node].reachability is Reachability.REACHABLE
 
 
@@ -272,7 +272,8 @@ class Rule:
     def incident_topic(self) -> str:
         """The key that groups findings into incidents: findings with the same key share an incident.
 
-        A `Scope.CONDITION` rule without `disturbs` uses its `topic`, or else its `name`. All other rules use `HEALTH`.
+        The key is normally `HEALTH`. A `Scope.CONDITION` rule that does not set `disturbs` gets a separate incident.
+        Its key is `topic`, falling back to `name`.
         """
         if self.scope is Scope.CONDITION and not self.disturbs:
             return self.topic or self.name

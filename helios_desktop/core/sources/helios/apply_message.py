@@ -43,8 +43,8 @@ _LATE_MS: Final = 250.0  # minimum round-trip time that counts as slow
 _TIMED_OUT_NS: Final = 30 * NS
 """Threshold for guessing whether a failed request to a peer was refused or timed out.
 
-The Go server takes two minutes to time out. An error within this much shorter time of the peer's last response or
-refusal is therefore treated as a refused connection, and a later error as a timeout.
+The time is measured from the peer's last response or refusal. An error before the threshold counts as a refused
+connection, because the Go server takes two minutes to time out. A later error counts as a timeout.
 """
 _HUNG_MS: Final = Capabilities().contact_timeout_ns / 1e6
 """Response time at which a peer is considered unreachable."""
@@ -59,8 +59,8 @@ def apply_status(
         report: The node's current report.
         status: The decoded status.
         observation: The frame or response that contained the status.
-        times_ns: A (time, offset) pair. The time is the earliest at which the status may have been created, on the
-            local clock. The offset is the gateway's clock minus the local clock.
+        times_ns: The earliest possible creation time of the status (on the local clock), and the clock offset. The
+            offset is the gateway's clock minus the local clock.
         is_unled: Whether an absent leader ID means that the node has no leader. Some servers never report the ID.
     """
     role = role_of(status.state)
@@ -204,9 +204,11 @@ def _with_counts(
 def _typical_ms(stats: Stats) -> float:
     """Estimate the peer's typical response time, or return 0 if it is unknown.
 
-    This is normally the median, or the mean if there is no median. However, requests that hung during an outage
-    complete up to a minute after the peer recovers, and may dominate the samples.
-    In that case, the minimum is returned if even the fastest request was slow (`_LATE_MS`), and 0 otherwise.
+    The estimate is normally the median, or the mean if no median is reported.
+
+    Requests that hung during an outage complete up to a minute after the peer recovers, and can distort both values.
+    The minimum is therefore used if p90 reaches `_HUNG_MS`. Without a p90, the maximum is tested. A minimum below
+    `_LATE_MS` is treated as unknown.
     """
     slow_request_ms = stats.max_value_ms if stats.p90_value_ms is None else stats.p90_value_ms
     if slow_request_ms >= _HUNG_MS:
@@ -268,10 +270,10 @@ def apply_metrics(report: MemberReport, metrics: CustomMetrics, observation: Obs
 
 
 def apply_means(report: MemberReport, metrics: dict[str, Metric]) -> MemberReport:
-    """Return a copy of the report with `means` computed from `metrics`, or the original if no metric has a mean.
+    """Return a copy of the report with `means` computed from `metrics`.
 
-    Call this before `apply_metrics`. Computing a mean needs the metric's previous value, which `apply_metrics`
-    overwrites.
+    If no metric has a mean, the report is returned unchanged. Call this before `apply_metrics`, which overwrites the
+    previous values needed to compute the means.
     """
     old_metrics = {} if report.metrics is None else report.metrics.value.metrics
     all_means = {name: metric.mean(old_metrics.get(name)) for name, metric in metrics.items()}

@@ -1,7 +1,7 @@
 """Login and token renewal logic for a session. Performs no I/O and never reads the clock.
 
 A session has a token, login credentials, or both. With credentials, a new token is fetched before the old one
-expires: with the refresh token if the gateway has issued one, otherwise with the password.
+expires. Renewal uses the refresh token if the gateway has issued one, and the password otherwise.
 """
 
 from dataclasses import dataclass, replace
@@ -73,10 +73,10 @@ class Tokens:
         return not self.token or (self._expires_soon_ns is not None and now_ns >= self._expires_soon_ns)
 
     def should_renew(self, now_ns: EpochNs) -> bool:
-        """Return whether to renew the token as a precaution before reconnecting.
+        """Return whether to renew the token before reconnecting, in case a gateway restart has invalidated it.
 
-        A gateway restart may have invalidated the token, so it is renewed if the user supplied it or it is at least
-        `FRESH_TOKEN_S` old. Returns False if there are no login credentials, or if a renewal has failed permanently.
+        True for a user-supplied token, and for a fetched token that is at least `FRESH_TOKEN_S` old. Always False if
+        there are no login credentials, or if a renewal has failed permanently.
         """
         if not self._has_login or self._has_given_up:
             return False
@@ -95,10 +95,12 @@ class Tokens:
         self.renew_ns = max(self._expires_soon_ns, now_ns + int(MIN_RENEWAL_INTERVAL_S * NS))
 
     def explain_refusal(self, failure: Failure, now_ns: EpochNs) -> Failure:
-        """Add a diagnosis to an authentication failure: the token is missing, has expired, or was rejected.
+        """Return `failure` with a diagnosis that says whether the token is missing, expired or rejected.
 
-        An existing diagnosis is preserved. Having login credentials but no token means that no login endpoint was
-        found, so that case is returned as `Cause.NOT_FOUND` instead.
+        An existing diagnosis is preserved.
+
+        If the session has login credentials but no token, no login endpoint was found. The result is then a new failure
+        with `Cause.NOT_FOUND`.
         """
         if not self.token and self._has_login:
             return Failure(Cause.NOT_FOUND, "the server requires a token, but has no login at the usual paths")
@@ -222,7 +224,10 @@ class Authenticator:
         return None
 
     def cancel(self) -> CancelLogin | None:
-        """Abandon the in-flight request and return the effect that cancels it, or None if idle."""
+        """Abandon the in-flight request, and return a `CancelLogin` for the caller to execute.
+
+        Return None if no request is in flight.
+        """
         request = self._request
         self._request = None
         if request is None:

@@ -149,8 +149,8 @@ class GatewayClient:
     async def log_in(self, path: str) -> LoginResponse:
         """Log in with the endpoint's username and password, and return the new token.
 
-        A refusal may come from a proxy that is blocking the client. In that case, later calls first send a request
-        without the password, and only log in once the block is lifted. This keeps retries from locking the account.
+        If a proxy appears to be blocking the client, later calls first probe the path without sending the password.
+        They only log in once the block is lifted. This keeps retries from locking the account.
 
         Args:
             path: The URL path, such as "/api/v1/auth/login".
@@ -325,9 +325,10 @@ class GatewayClient:
     async def _raise_for_status(
         self, request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
     ) -> aiohttp.ClientResponse:
-        """Send a request as aiohttp middleware, and raise `CallError` for an error response or a redirect.
+        """Forward a request, and raise `CallError` if the response is an error or a redirect.
 
-        The exception includes the server's error message, which aiohttp would discard.
+        This is an aiohttp client middleware. The exception includes the server's error message, which aiohttp would
+        otherwise discard.
         """
         response = await send(request)
         transport = None if response.connection is None else response.connection.transport
@@ -389,7 +390,8 @@ async def open_download(endpoint: Endpoint) -> AsyncIterator[Download]:
 
     Yields:
         `download(since_ns, until_ns, path)`, which writes a time range to a file. It returns False if nothing was
-        recorded in that range. If the token is refused and there is a username, it logs in again.
+        recorded in that range. If the token is refused and login credentials are available, the function logs in again
+        and retries once.
 
     Raises:
         CallError: The login or a download failed.

@@ -1,7 +1,7 @@
-"""Sans-I/O state machine for a gateway connection: `step(input, now) -> effects`, plus a deadline for the next step.
+"""Sans-I/O state machine for a gateway connection.
 
-`session.py` supplies the clock, sockets and event loop. At most one WebSocket and one REST request are active at a
-time. The retry policy is in `net/retry.py`.
+Each step turns an input into effects and sets the deadline for the next step. `session.py` supplies the clock, sockets
+and event loop. At most one WebSocket and one REST request are active at a time. The retry policy is in `net/retry.py`.
 """
 
 import random
@@ -441,7 +441,7 @@ class Connection:
             self._emit(self._authenticator.fetch_token())
 
     def _announce_missing_data(self) -> None:
-        """Report any missing or delayed data, and its cause, while the WebSocket is live."""
+        """Report why a live connection's data is incomplete or delayed, if the reason has changed."""
         if self.phase is not Phase.LIVE:
             return
         missing = ", ".join(BODY_TYPES[call.source].replace("_", " ") for call in self._scheduler.denied)
@@ -501,7 +501,7 @@ class Connection:
     def _may_log_in_again(self, cause: Cause, now_ns: int) -> bool:
         """Return whether to log in again immediately after the gateway refused the token.
 
-        Returns False if that has already been tried, and the new token was also rejected or expired early.
+        Returns False if the token from a previous retry was also rejected or expired early.
         """
         if cause is Cause.BAD_CREDENTIALS:
             return not self._has_retried_login

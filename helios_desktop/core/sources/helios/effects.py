@@ -74,7 +74,7 @@ class SetSubscription:
 
 @dataclass(frozen=True, slots=True)
 class Poll:
-    """Input: set the REST resources to poll while the connection is live or polling.
+    """Input: set the REST resources to poll, both alongside a live WebSocket and during the REST fallback.
 
     Attributes:
         calls: Resources to poll. An empty set stops polling.
@@ -223,7 +223,7 @@ class StartRead:
 
     @property
     def source(self) -> str:
-        """The `Observation.source` for the response, identifying the resource and any histogram."""
+        """The response's `Observation.source`, which identifies the requested resource or histogram."""
         return HISTOGRAM_SOURCE + quote(self.histogram, safe="") if self.histogram else self.call.source
 
 
@@ -239,8 +239,8 @@ class OpenSocket:
     """Effect: open a WebSocket.
 
     The caller must report `SocketOpened` on success, and `SocketClosed` when the attempt fails or the socket closes.
-    The attempt is never cancelled, because the gateway may already have opened the socket and can crash if it is closed
-    too early.
+    The attempt is never cancelled: the gateway might already have accepted the socket, and an early close can crash the
+    gateway.
 
     Attributes:
         epoch: Identifies the new socket in later inputs and effects.
@@ -255,7 +255,10 @@ class OpenSocket:
 
 @dataclass(frozen=True, slots=True)
 class CloseSocket:
-    """Effect: close the WebSocket identified by `epoch`. `SocketClosed` must follow within a bounded time."""
+    """Effect: close the WebSocket identified by `epoch`.
+
+    The caller must apply a timeout, and always report `SocketClosed`.
+    """
 
     epoch: int
 

@@ -36,9 +36,9 @@ class _Message(NamedTuple):
 class Handover:
     """Merges the messages of an old WebSocket and its replacement, without duplicates.
 
-    Forward messages from the old socket, and buffer messages from the new one with `add_new`, until `add_old` returns
-    True. Then call `switch`, and filter later messages with `is_new`. A message from the new socket is dropped if the
-    old socket has already delivered it or a newer message.
+    Pass the old socket's messages to `add_old` and keep forwarding them. Buffer the new socket's messages with
+    `add_new`. When `add_old` returns True, call `switch` and filter later messages with `is_new`. A message from the
+    new socket is dropped if the old socket has already delivered the same message or a newer one.
 
     Attributes:
         waiting_bytes: The approximate memory size of the buffered messages.
@@ -60,7 +60,7 @@ class Handover:
             now_ns: The current time, from the same clock in all calls.
 
         Returns:
-            True if it is time to `switch`: the old socket has caught up with the new socket, or has taken too long.
+            True if it is time to `switch`: the old socket has caught up with the new socket, or the handover timed out.
         """
         message = self._read(text)
         if message.kind is not Pong:

@@ -273,10 +273,10 @@ def peer_change_of(data: Any, decoder: PartialDecoder) -> PeerChange:
 
 
 def latency_of(data: Any, decoder: PartialDecoder) -> Latency:
-    """Decode latency in per-RPC, per-peer or REST format. Null (Raft disabled) yields no peers.
+    """Decode the body of a latency message in per-RPC, per-peer or REST format.
 
     Args:
-        data: The body as parsed JSON.
+        data: The body as parsed JSON. Null means that Raft is disabled, and produces a result with no peers.
         decoder: Collects the paths of invalid optional fields, which are skipped.
 
     Raises:
@@ -308,7 +308,7 @@ def uptime_of(data: Any, decoder: PartialDecoder) -> Uptime:
         decoder: Collects the paths of invalid optional fields, which are skipped.
 
     Raises:
-        UnreadableError: `data` has neither form.
+        UnreadableError: `data` is neither a valid `Uptime` nor valid `UptimeStatistics`.
     """
     value = _object(data)
     if isinstance(value.get("current_uptime"), str):
@@ -340,7 +340,7 @@ def snapshot_of(data: Any, decoder: PartialDecoder) -> Snapshot:
         decoder: Collects the paths of invalid optional fields, which are skipped.
 
     Raises:
-        UnreadableError: `data` has neither form.
+        UnreadableError: `data` is neither a valid `Snapshot` nor valid `SnapshotStatistics`.
     """
     value = _object(data)
     if _as_number(value.get("index")) is not None:
@@ -396,7 +396,10 @@ def _has_no_value(metric: object) -> bool:
 
 
 def _with_totals(metric: dict[str, Any]) -> dict[str, Any]:
-    """Return a copy of a metric. For distributions such as histograms, set `value` to the count and include `sum`."""
+    """Return a normalized copy of a metric.
+
+    For a distribution such as a histogram, `value` becomes the sample count and `sum` the sum of the samples.
+    """
     totals = metric["value"] if isinstance(metric.get("value"), dict) else metric
     if "count" in totals and (metric.get("type") in DISTRIBUTIONS or "value" not in totals):
         return metric | {"value": totals["count"], "sum": totals.get("sum")}
@@ -404,7 +407,10 @@ def _with_totals(metric: dict[str, Any]) -> dict[str, Any]:
 
 
 def error_of(data: Any, decoder: PartialDecoder) -> ServerError:
-    """Decode a gateway error from `error` or, failing that, `message`, truncated to `MAX_TEXT` characters.
+    """Decode the body of a gateway error message.
+
+    The text comes from the `error` field, or from `message` if `error` is empty. Both fields are truncated to
+    `MAX_TEXT` characters.
 
     Args:
         data: The body as parsed JSON.
@@ -495,7 +501,7 @@ def _is_table(value: Mapping[str, Any]) -> bool:
 
 
 def _table(value: Any) -> Any:
-    """Normalize custom metrics to the table format, computing the total if the server omits it."""
+    """Normalize custom metrics to the `MetricsTable` format, filling in `total_metrics` if it is missing."""
     if not isinstance(value, dict):
         return value
     if not _is_table(value):

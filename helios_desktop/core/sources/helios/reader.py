@@ -106,8 +106,8 @@ class ReaderState(Struct, frozen=True, gc=False):
         is_unled: Whether an absent leader ID in the latest status means that the node has no leader.
         pings_ns: Send times of recent unanswered JSON pings, oldest first.
         rtt_ns: Round-trip time of the latest answered ping, or 0 before the first.
-        clock_offset_ns: Gateway time minus local time, estimated from pings, or None if unknown. A slow ping only
-            replaces the estimate if the two are inconsistent.
+        clock_offset_ns: Gateway time minus local time, estimated from pings, or None if unknown. A ping that takes a
+            second or more replaces an existing estimate only if the two are inconsistent.
         offset_error_ns: Maximum amount by which the true offset may exceed the estimate.
         early_uptime: An uptime message that arrived before the connection's first status. It is held until the status
             identifies the node, because another node's uptime could be mistaken for a restart.
@@ -270,7 +270,7 @@ def _capabilities(memory: ReaderState) -> Capabilities | None:
 
 
 def _with_leader_reporting(memory: ReaderState, body: Body, others: Sequence[ReaderState]) -> ReaderState:
-    """Return the state with `is_unled` updated: whether a status without a leader ID means that there is no leader.
+    """Return the state with `is_unled` updated. That flag says whether a missing leader ID means no leader.
 
     On some servers, followers never report their leader (wire.md §4). A missing ID is therefore only trusted once some
     follower has reported a leader. Until then, a node counts as leaderless only if it sends an explicitly empty ID and
@@ -315,11 +315,11 @@ def _remember_envelope(memory: ReaderState, message: DecodedFrame, observation: 
 
 
 def _lost_before(memory: ReaderState, message: DecodedFrame) -> int | None:
-    """Return the number of messages lost before this one: None if there is no gap, or 0 if its size is unknown.
+    """Return the number of messages lost before this one.
 
-    The demo gateway sends the previous message's sequence number in `prev`, so a mismatch reveals a gap. Sequence
-    numbers are shared by all clients and cannot give the gap's size. The size comes from the `error` message that the
-    gateway sends after dropping messages.
+    None means that no gap was detected, and 0 means a gap of unknown size. The demo gateway sends the previous
+    message's sequence number in `prev`, so a mismatch reveals a gap. Sequence numbers are shared by all clients and
+    cannot give the gap's size. The size comes from the `error` message that the gateway sends after dropping messages.
     """
     if message.prev is None:
         return None
@@ -330,7 +330,10 @@ def _lost_before(memory: ReaderState, message: DecodedFrame) -> int | None:
 
 
 def _missed_statuses(memory: ReaderState, report: MemberReport, body: Body, observation: Observation) -> int:
-    """Estimate the number of missed statuses from elapsed time, since the Go gateway has no sequence numbers."""
+    """Estimate how many statuses were missed from the time since the last status.
+
+    Applies only to the Go gateway, which has no sequence numbers.
+    """
     last = report.status
     if type(body) is not Status or not (memory.is_go_gateway and memory.is_live and memory.is_status_due):
         return 0
@@ -410,7 +413,7 @@ def _apply_pong(memory: ReaderState, now_ns: int, timestamp: str) -> tuple[Reade
     """Update the round-trip time and clock offset estimates from a pong.
 
     On a slow link, several pings may be in flight and some may go unanswered. The pong is matched to the last ping sent
-    before it was created, falling back to the oldest.
+    before the gateway created the pong, or to the oldest pending ping if there is no such ping.
 
     Returns:
         The new state, and the part of the clock offset (gateway minus local, in nanoseconds) that network delay cannot
@@ -472,7 +475,10 @@ def _offset_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
 def _apply(
     memory: ReaderState, report: MemberReport, body: Body, observation: Observation, timestamp: str
 ) -> tuple[ReaderState, MemberReport]:
-    """Apply a message body to the state and report. `timestamp` is the gateway's, or "" for a REST response."""
+    """Apply a message body, and return the updated parser state and report.
+
+    `timestamp` is the gateway's timestamp on the message, or "" for a REST response.
+    """
     match body:
         case Status():
             memory, report = _apply_status(memory, report, body, observation, timestamp)

@@ -68,8 +68,8 @@ SEND_TIMEOUT_S: Final = 10.0
 _PLAIN_PROTOCOL: Final = "helios"
 """WebSocket subprotocol for a regular gateway connection.
 
-It must be offered first. Some servers, such as Node.js's `ws`, always accept the first subprotocol offered, and would
-be mistaken for a relay if that were a relay subprotocol.
+It must be offered first. Some servers, such as Node.js's `ws`, always accept the first subprotocol offered. If a relay
+subprotocol came first, they would be mistaken for relays.
 """
 _CAUSES: Final = {
     4401: Cause.LOGIN_EXPIRED,
@@ -78,10 +78,16 @@ _CAUSES: Final = {
     4426: Cause.UPDATE_NEEDED,
     4429: Cause.TOO_MANY,
 }
-"""Failure causes for the demo gateway's close codes. All other codes, including 1001, map to `SERVER_CLOSED`."""
+"""Failure causes for the demo gateway's WebSocket close codes.
+
+All other codes, including 1001 (Going Away), map to `SERVER_CLOSED`.
+"""
 BURST_MESSAGES: Final = 256
 BURST_NS: Final = 2_000_000
-"""Maximum time that the read loop runs before yielding to other tasks. It also yields every `BURST_MESSAGES`."""
+"""Maximum time that the read loop runs before yielding to other tasks.
+
+The loop also yields after every `BURST_MESSAGES` messages.
+"""
 MAX_SLEEP_S: Final = 5.0
 """Maximum time to sleep before checking the next deadline again.
 
@@ -297,7 +303,7 @@ class HeliosSession:
     def skip_backoff(self) -> None:
         """Connect now instead of waiting for the next retry.
 
-        Call this only in `Phase.BACKOFF`: it calls `reconnect_now`, which would also retry a rejected login.
+        Call this only in `Phase.BACKOFF`. In other phases it could retry a login that the gateway has rejected.
         """
         self.reconnect_now()
 
@@ -324,8 +330,9 @@ class HeliosSession:
     async def _sleep(self) -> None:
         """Wait for the next deadline or state change.
 
-        Unlike a timer callback, a task resumes after any reader that became ready in the same loop iteration. After a
-        stall, buffered data is therefore received before the receive timeout is checked.
+        This deliberately waits in a task instead of using a timer callback. A task resumes after any socket reader that
+        became ready in the same loop iteration. After a stall, buffered data is therefore received before the receive
+        timeout is checked.
         """
         self._changed.clear()
         deadline_ns = self._connection.deadline_ns
@@ -478,9 +485,10 @@ class HeliosSession:
             self._add_input(Wake())
 
     def _start_renewal(self) -> None:
-        """Start switching to a socket with the new token, since gateways may close a socket when its token expires.
+        """Start switching to a new socket that uses the renewed token.
 
-        Not needed for gateways that send sequence numbers or relay observations, because their streams can be resumed.
+        Some gateways close a socket when its token expires. Does nothing for relays or for gateways that send sequence
+        numbers, because their streams can be resumed.
         """
         socket = self._socket
         running = self._running
@@ -523,7 +531,10 @@ class HeliosSession:
             await _close(successor)
 
     async def _switch_to_successor(self, socket: LiveSocket) -> bool:
-        """Switch to the replacement socket, transparently to the state machine. Return False if none is ready."""
+        """Switch to the replacement socket, or return False if none is ready.
+
+        The `Connection` state machine does not see the switch as a reconnect.
+        """
         if socket.renewal is not None:
             # A gateway may close the old socket as it accepts the new one. A longer wait would hide a gap.
             await wait_at_most(MIN_SOCKET_AGE_S, socket.is_ready.wait())
@@ -561,7 +572,10 @@ class HeliosSession:
         socket.last_text = text
 
     async def _read_socket(self, socket: LiveSocket, gateway: GatewayClient) -> Failure:
-        """Forward redacted messages until the socket closes or is ready to be replaced, and return the reason."""
+        """Forward redacted messages until the socket closes or is ready to be replaced.
+
+        Returns the close reason, or `Failure(Cause.NONE)` if it is time to switch to the replacement socket.
+        """
         burst_count = 0
         burst_start_ns = 0
         while True:

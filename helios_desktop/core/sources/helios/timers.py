@@ -22,9 +22,9 @@ Closing it sooner can crash the Go gateway (wire.md §2, Closing).
 SUSPENDED_S: Final = 15.0
 """Gap in timer activity that indicates a system suspend or a frozen process."""
 SLOW_S: Final = 6.5
-"""Time without a complete message after which the link counts as slow, provided that bytes are still arriving.
+"""Time without a complete message after which the link counts as slow.
 
-A status message should have arrived within this time.
+Applies only while bytes are still arriving. On a normal link, a status message arrives within this time.
 """
 BUFFERED_S: Final = 2.0
 """Time after waking from a system suspend during which frames do not confirm that the connection is alive.
@@ -37,9 +37,9 @@ _MIN_SOCKET_AGE_NS: Final = int(MIN_SOCKET_AGE_S * NS)
 _SUSPENDED_NS: Final = int(SUSPENDED_S * NS)
 _BUFFERED_NS: Final = int(BUFFERED_S * NS)
 _CONTROL_BYTES: Final = 256
-"""Number of bytes that may arrive between messages without resetting the receive timeout.
+"""Number of bytes that a partial message must exceed before it resets the receive timeout.
 
-So few bytes may be WebSocket control frames, such as pings, rather than the start of a message.
+Smaller amounts could be WebSocket control frames, such as pings, rather than the start of a message.
 """
 
 
@@ -111,9 +111,10 @@ class SocketLiveness:
         self._last_activity_ns = now_ns
 
     def on_activity(self, now_ns: EpochNs) -> None:
-        """Detect a system suspend, setting `resumed_ns` if the previous call was at least `SUSPENDED_S` ago.
+        """Record that the process is running, and detect a system suspend.
 
-        Call this whenever `Connection` handles an input, so that a long gap means that the process was not running.
+        Call this whenever `Connection` handles an input. A gap of `SUSPENDED_S` or more between calls counts as a
+        suspend, and sets `resumed_ns`.
         """
         if self.opened_ns is not None and now_ns - self._last_activity_ns >= _SUSPENDED_NS:
             self.resumed_ns = now_ns
@@ -209,7 +210,8 @@ class PollScheduler:
         """Return the next resource to poll and its due time, which may be in the future.
 
         Args:
-            required: Resources to poll in addition to `calls`, even if they are paused, for example after a 404.
+            required: Resources to poll in addition to `calls`. Required resources ignore pauses, such as the pause
+                after a 404.
 
         Returns:
             The scheduled call, or None if a request is in flight or there is nothing to poll.

@@ -80,7 +80,7 @@ class Address:
 
     @property
     def server_name(self) -> str:
-        """The host without its IPv6 zone, which is only meaningful locally.
+        """The host without its IPv6 zone, since a zone has no meaning on other machines.
 
         For a Unix socket such as `/run/localhost:2379`, this is the file name without the port, as in etcdctl.
         """
@@ -146,7 +146,7 @@ class Address:
 def short_name(addresses: Sequence[Address]) -> str:
     """Return a short label for a cluster: `host:port`, or `host:port + 2` if it has two more gateways.
 
-    Returns "" if there are none, as in a recording without a readable address.
+    Returns "" if `addresses` is empty, as in a recording without a readable address.
     """
     if not addresses:
         return ""
@@ -207,7 +207,8 @@ def split_location(text: str) -> tuple[str, int | None, str]:
     """Split a `host:port/path` string into its components.
 
     Returns:
-        The host without brackets, the port or None, and the path with its leading slash or "".
+        A `(host, port, path)` tuple. An IPv6 host has no brackets, and the path keeps its leading slash. A missing port
+        is None, and a missing path is "".
 
     Raises:
         AddressError: The text is invalid, or has a username, a query or a fragment.

@@ -42,7 +42,8 @@ class Credentials:
         username: The user to log in as, or "" to skip the login.
         password: The user's password, which may be empty.
         token: A bearer token, or "".
-        is_typed: Whether the user has just entered the password, so it is tried even if it was rejected before.
+        is_typed: Whether the user has just entered the password. A typed password is tried even if it was rejected
+            before.
         scope: Destinations allowed to receive the secrets, enforced by `ClusterConfig.endpoint`. None means
             unrestricted, as for secrets that were typed or read from a file or the environment.
     """
@@ -94,7 +95,8 @@ class RefusedPasswords:
         """Log in unless the password is blocked, and block it if the server rejects it.
 
         A new password is tried on one gateway at a time, and a rejection blocks it for the whole cluster. Once any
-        gateway has accepted it, a rejection blocks it only for the rejecting gateway, which may have its own accounts.
+        gateway has accepted the password, a rejection applies only to the rejecting gateway, which might have its own
+        accounts.
 
         Args:
             credentials: The username and password that `log_in` sends.

@@ -49,8 +49,8 @@ class Endpoint:
 
     @property
     def may_send_secrets(self) -> bool:
-        """Whether secrets may be sent to this server.
+        """Whether sending secrets to this server is allowed.
 
-        True if the connection uses TLS, the host may resolve to this machine, or the user allows plaintext.
+        True if the connection uses TLS, if the host might resolve to this machine, or if the user allows plaintext.
         """
         return self.address.is_encrypted or self.address.may_be_local or self.allows_plain_text

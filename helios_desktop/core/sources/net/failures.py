@@ -271,7 +271,10 @@ class Failure:
     diagnosis: Diagnosis = Diagnosis.NONE
 
     def message(self, server: str = SERVER) -> "FailureMessage":
-        """Return the user-facing message, referring to the server by the noun `server`, such as "member"."""
+        """Return the user-facing message.
+
+        `server` is the word that the message uses for the server, such as "gateway" or "member".
+        """
         return explain(self.cause, self.detail, server, self.diagnosis)
 
 

@@ -37,8 +37,8 @@ _READ_BYTES: Final = 256 * 1024
 class HttpClient:
     """HTTP client for a single server. Create it on a running event loop, and call `close` when done.
 
-    Unless the endpoint allows plaintext, a request with secrets must use TLS or go directly to a loopback address.
-    Otherwise it fails with `Cause.PLAIN_TEXT`. This also applies to addresses discovered from a server.
+    A request with secrets fails with `Cause.PLAIN_TEXT` unless it uses TLS or goes directly to a loopback address. The
+    check also covers addresses discovered from a server. `Endpoint.allows_plain_text` disables the check.
 
     Redirects are not followed.
     Cookies are kept in memory to support load balancers with sticky sessions.
@@ -147,7 +147,9 @@ class HttpClient:
             self.redactor.set_cookies(cookies)
 
     def describe_page(self, text: str, body: str) -> str:
-        """Return a `Failure.detail` for an unexpected web page, with its title and any proxy that may have sent it.
+        """Return a `Failure.detail` that describes an unexpected web page.
+
+        The detail quotes the page's title. It also mentions the proxy, if a proxy could have sent the page.
 
         Args:
             text: Prefix for the detail, such as "403 Forbidden". It must contain no secret.
@@ -157,7 +159,10 @@ class HttpClient:
         return (text if title in text else f"{text}: “{title}”") + proxy_suffix(self._plaintext_proxy())
 
     def _plaintext_proxy(self) -> Proxy | None:
-        """Return the configured proxy if it sees requests in plaintext and could therefore answer them."""
+        """Return the proxy that sees this client's requests in plaintext, or None.
+
+        Such a proxy could respond in place of the server.
+        """
         return None if self._address.is_encrypted or self._loopback_only is not None else proxy_of(self._address)
 
     def find_interception(self, response: aiohttp.ClientResponse, body: str) -> Failure | None:
@@ -268,10 +273,10 @@ async def read_whole_body(response: aiohttp.ClientResponse, max_bytes: int) -> b
 
 
 async def read_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
-    """Read up to `max_bytes` of a response body.
+    """Read up to `max_bytes` of a response body, and leave the rest unread.
 
-    The rest is left unread. This has no timeout of its own, and aiohttp's errors propagate: call it within the block of
-    `HttpClient.request`.
+    Call this inside the `async with` block of `HttpClient.request`, which applies the timeout and converts aiohttp's
+    errors to `CallError`.
     """
     body = bytearray()
     while len(body) < max_bytes:

@@ -93,7 +93,7 @@ def failure_of_error(error: BaseException, address: Address) -> Failure:
 
 
 def _tunnel_diagnosis(cause: Cause, address: Address) -> Diagnosis:
-    """Return `LOCAL_PORT` if a local tunnel may have caused the failure.
+    """Return `Diagnosis.LOCAL_PORT` if a local tunnel could have caused the failure, otherwise `NONE`.
 
     A tunnel such as `ssh -L` fails in two ways. If it has exited, connections are refused. If its remote end is down,
     connections are accepted and then closed.
@@ -103,7 +103,10 @@ def _tunnel_diagnosis(cause: Cause, address: Address) -> Diagnosis:
 
 
 def ssl_error_in(error: BaseException | None) -> ssl.SSLError | None:
-    """Return the innermost `SSLError` in the exception chain, or None if there is none or it is an EOF."""
+    """Return the innermost `SSLError` in the exception chain, or None if there is none.
+
+    Also returns None for an `SSLEOFError`, because a closed connection is not a TLS failure.
+    """
     innermost = None
     while error is not None:
         if isinstance(error, ssl.SSLError):

@@ -17,7 +17,10 @@ if TYPE_CHECKING:
     from yarl import URL
 
 FindProxy = Callable[[Address], tuple[str, str]]
-"""Function that returns the name and value of an address's proxy variable, or ("", "") for no proxy."""
+"""Function that selects the proxy environment variable for an address.
+
+Returns the variable's name and value, or ("", "") for a direct connection.
+"""
 PROXY_FINDERS: Final[dict[str, FindProxy]] = {}
 """`Source.find_proxy` functions, keyed by source name."""
 _CURL_VARIABLES: Final = {
@@ -92,7 +95,10 @@ def _find_as_curl(address: Address) -> tuple[str, str]:
 
 
 def matches(host: str, entry: str) -> bool:
-    """Return whether a `no_proxy` entry matches the host exactly, as a parent domain or as a CIDR network."""
+    """Return whether a `no_proxy` entry matches `host`.
+
+    The entry can be the host itself, a parent domain, or a CIDR network that contains the host.
+    """
     if not is_ip(host):
         host = host.lower()
         entry = entry.lower()

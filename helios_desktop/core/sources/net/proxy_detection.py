@@ -1,6 +1,6 @@
 """Detect responses sent by a proxy or web server instead of the expected API.
 
-Error messages may quote such a page's title, but never the rest of its content.
+If the response is a web page, error messages quote only its title, never the rest of its content.
 """
 
 import html

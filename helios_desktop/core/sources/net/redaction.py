@@ -29,7 +29,10 @@ This bounds CPU time, because a malicious server can craft a token and an error 
 """
 _MIN_CHARACTERS: Final = 4
 _MIN_PREFIX_CHARACTERS: Final = 8
-"""Minimum length at which a secret's prefix is redacted whatever follows it, since a chance match is unlikely."""
+"""Minimum length at which a prefix of a secret is always redacted.
+
+A match this long is unlikely to be a coincidence, so the surrounding text is not checked.
+"""
 _MIN_TOKEN_CHARACTERS: Final = 16
 _KEY: Final = re.compile(r"[\w+/]{16}|[0-9a-f]{12}")
 _CUT_OFF: Final = re.compile(r"\s*(…|\.\.\.)")
@@ -40,7 +43,10 @@ _SENSITIVE_FIELDS: Final = re.compile(
     rf'((?:errors?|message|reason|password|token|secret)"\s*+:[\s\[]*+)({_STRING}(?:\s*+,\s*+{_STRING}(?!\s*:))*+)',
     re.IGNORECASE,
 )
-"""Pattern for JSON fields that may contain errors or echoed credentials. Captures the key's suffix and the values."""
+"""Pattern for JSON fields that might contain errors or echoed credentials.
+
+Group 1 is the end of the key and the punctuation before the value. Group 2 is the field's string or strings.
+"""
 _GO_JSON: Final = {ord(character): f"\\u{ord(character):04x}" for character in "<>&\u2028\u2029"}
 
 
@@ -65,9 +71,9 @@ class Redactor:
     def set_cookies(self, cookies: Mapping[str, str]) -> None:
         """Set the cookies to redact, as a mapping from name to value.
 
-        Each `name=value` pair is treated as a secret. A bare value needs more care, because a load balancer may use a
-        node's name as the value. It is redacted only if it looks like a random key, and only in errors and in fields
-        such as "message" or "token".
+        Each `name=value` pair is treated as a secret. A value without its name is redacted only if it looks like a
+        random key, because some load balancers use a node's name as the value. Even then, the value is redacted only in
+        errors and in fields such as "message" or "token".
         """
         pairs = (f"{name}={value}" for name, value in cookies.items())
         self._cookie_values = frozenset[str]().union(*map(_encoded_forms, filter(_KEY.search, cookies.values())))
@@ -90,7 +96,7 @@ class Redactor:
         """Redact secrets of any length from an error or unrecognized message.
 
         Args:
-            text: Plain text or JSON. JSON remains valid, unless it is very long and so is truncated.
+            text: Plain text or JSON. Redacted JSON remains valid, except that very long text is truncated.
             exempt: JSON strings to leave unchanged, even if they contain a secret.
         """
         if not self.may_contain_secret(text):
@@ -149,7 +155,11 @@ class Redactor:
 
 
 def _is_secret(secret: str, text: str, start: int, end: int) -> bool:
-    """Return whether `text[start:end]`, which matches a prefix of the secret, is more than a coincidence."""
+    """Return whether the match at `text[start:end]` should be redacted.
+
+    The match is the secret or a prefix of it. A short match could be a coincidence, so the surrounding text is checked
+    too.
+    """
     if end - start >= _MIN_PREFIX_CHARACTERS:
         return True
     if end - start < len(secret):

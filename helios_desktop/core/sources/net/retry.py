@@ -156,10 +156,10 @@ class RetryScheduler:
         return change if is_open else replace(change, attempt=max(change.attempt, self._attempts[session]))
 
     def take_due(self, now_ns: int) -> list[str]:
-        """Return the names of the sessions that are due to reconnect.
+        """Return the names of the sessions that are due to reconnect, and reschedule them.
 
-        Each is rescheduled for `MAX_LOGIN_RETRY_S` later, in case it fails the same way again and so never triggers
-        `on_change`. `now_ns` must come from the monitor's steady clock (`steady_ns`).
+        A session that fails the same way again does not trigger `on_change`. Each returned session therefore gets a
+        fallback retry after `MAX_LOGIN_RETRY_S`. `now_ns` must come from the monitor's steady clock (`steady_ns`).
         """
         due = [session for session, at_ns in self.waiting.items() if at_ns is not None and at_ns <= now_ns]
         for session in due:
@@ -207,8 +207,8 @@ def needs_user(cause: Cause, *, has_worked: bool) -> bool:
 
 
 def is_rejection(cause: Cause) -> bool:
-    """Return whether a failed token request was answered by the server, as opposed to a network failure.
+    """Return whether a token request failed because of the server's response rather than a network error.
 
-    In that case, another way of authenticating may still work.
+    If the server responded, another authentication method might still work.
     """
     return cause in {*_REJECTIONS, Cause.NOT_HELIOS, Cause.SERVER_ERROR, Cause.TOO_MANY_LOGINS}

@@ -37,7 +37,11 @@ class Destination:
         return cls(host, is_encrypted=True, is_verified=True, ca_file=tls.ca_file, server_name=tls.server_name)
 
     def covers(self, other: "Destination") -> bool:
-        """Return whether approving this destination also approves `other`: the same host, at least as well secured."""
+        """Return whether approving this destination also approves `other`.
+
+        If this destination verifies certificates, `other` must be identical. Otherwise, `other` must have the same host
+        and must not downgrade from TLS to plaintext.
+        """
         if self.is_verified:
             return other == self  # another CA or server name would let other servers pass the verification
         return other.host == self.host and (other.is_encrypted or not self.is_encrypted)
@@ -75,8 +79,8 @@ class Scope:
 
     Attributes:
         approved: The destinations that the user has approved.
-        temporary: The approved destinations with the command-line TLS options applied. They must match exactly, and are
-            valid only for this run.
+        temporary: The approved destinations with the command-line TLS options applied. Each entry allows only an
+            identical destination, and only until the application exits.
     """
 
     approved: frozenset[Destination] = frozenset()

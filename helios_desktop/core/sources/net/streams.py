@@ -57,9 +57,10 @@ class Receiver(asyncio.Protocol):
         self._changed.set()
 
     async def wait_for(self, mark: bytes = b"") -> None:
-        """Wait until `mark` has arrived (any data if it is empty), the connection ends, or the buffer is full.
+        """Wait until `mark` is received, the connection ends or the buffer is full.
 
-        There is no timeout, and a lost connection does not raise. Check `received` and `error` afterwards.
+        An empty `mark` matches any data. There is no timeout, and a lost connection does not raise. Check `received`
+        and `error` afterwards.
         """
         while not (
             self.is_lost or (self.received and mark in self.received) or len(self.received) == _MAX_RECEIVED_BYTES
@@ -150,7 +151,11 @@ async def _connect_socket(address: Address) -> socket.socket:
 
 
 async def _open_tunnel(proxy: Proxy, address: Address, on_failure: ExitStack) -> tuple[asyncio.Transport, Receiver]:
-    """Open a CONNECT tunnel, returning its transport and a receiver with any early data. Raises `CallError`."""
+    """Open an HTTP CONNECT tunnel to `address` through the proxy.
+
+    Returns the transport, and a receiver that holds any data that followed the proxy's response. Raises `CallError` if
+    the proxy is unreachable or does not open the tunnel.
+    """
     url = proxy.url
     scheme: Scheme = "https" if url.scheme == "https" else "http"
     server = Address(scheme, url.raw_host or "", url.port or 0)

@@ -149,10 +149,10 @@ SYSTEM_TLS: Final = Tls()
 
 @contextmanager
 def _readable(path: str) -> Iterator[str]:
-    """Yield a path from which the contents of `path` can be read, even if they have been read before.
+    """Yield `path` unchanged or, if it is a pipe, the path of a new pipe with the same contents.
 
-    A pipe, such as the shell's `<(…)`, can only be read once. Its contents are cached in memory and served through a
-    new pipe, so that private keys never reach the disk. Raises `OSError`.
+    A pipe, such as the shell's `<(…)`, can only be read once. Its contents are cached in memory, so that private keys
+    never reach the disk. Raises `OSError` if the pipe cannot be read.
     """
     if not path or not Path(path).is_fifo():  # "" means the working directory, which may be inaccessible
         yield path

@@ -52,7 +52,8 @@ async def diagnose(error: BaseException, address: Address, tls: Tls) -> Failure:
 async def diagnose_closed(address: Address, tls: Tls, protocol: str = HTTP_1) -> Failure | None:
     """Probe a server to determine why it closed a new connection without responding.
 
-    This takes at most `PROBE_TIMEOUT_S` plus `REJECTION_WITHIN_S`. A timeout or a network error returns None.
+    This takes at most `PROBE_TIMEOUT_S` plus `REJECTION_WITHIN_S`. Returns None if the probe times out or hits a
+    network error.
 
     Args:
         address: The server.
@@ -77,7 +78,7 @@ async def diagnose_closed(address: Address, tls: Tls, protocol: str = HTTP_1) ->
 
 
 async def find_rejection(address: Address, tls: Tls, protocol: str = HTTP_1) -> Failure | None:
-    """Connect to test whether the server rejects the client's certificate, or the lack of one.
+    """Connect to test whether the server rejects the client for a missing or unacceptable certificate.
 
     With TLS 1.3, the rejection arrives after the handshake, so a client that writes immediately often sees only a
     broken pipe.
@@ -174,7 +175,10 @@ def _client_problem(tls: Tls) -> tuple[Diagnosis, str]:
 
 
 async def _server_problem(reason: VerifyFailure, address: Address, tls: Tls) -> tuple[Diagnosis, str] | None:
-    """Fetch the server's certificate and diagnose it, or return None if nothing more specific can be determined."""
+    """Fetch the server's certificate and explain why it failed verification.
+
+    Returns a diagnosis and a message, or None if the certificate cannot be fetched or does not explain the failure.
+    """
     name = tls.name_of(address)
     certificate = None
     with suppress(CallError, *CONNECT_ERRORS):

@@ -23,7 +23,8 @@ class X509(NamedTuple):
         valid_from_s: Start of the validity period, as Unix time.
         expires_s: End of the validity period, as Unix time.
         hosts: The DNS names and IP addresses among the subject alternative names.
-        is_for_clients: Whether the extended key usage is absent, or allows client authentication.
+        is_for_clients: Whether the certificate allows client authentication. Always True without an extended key usage
+            extension.
     """
 
     subject: str

@@ -1,4 +1,7 @@
-"""gRPC channel to an etcd member that extends grpclib with response size limits and disconnect diagnosis."""
+"""gRPC channel to an etcd member.
+
+Extends grpclib's channel to limit response sizes and to diagnose lost connections.
+"""
 
 import asyncio
 from typing import Final

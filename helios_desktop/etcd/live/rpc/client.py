@@ -44,7 +44,7 @@ _WRONG_PASSWORD: Final = "authentication failed"  # noqa: S105 - an error messag
 class EtcdClient:
     """gRPC client for one member. Create it on a running event loop, and call `close` when done.
 
-    The connection is reused, since a TLS handshake costs the member more than a second's worth of calls.
+    The connection is reused, since one TLS handshake puts more load on the member than a second of polling does.
 
     Attributes:
         before_login: A hook that is awaited before sending the password. It can raise `CallError` to prevent the login.
@@ -71,14 +71,20 @@ class EtcdClient:
             await asyncio.wait({opening})
 
     def with_own_connection(self) -> "EtcdClient":
-        """Return a client with the same login but its own connection, so other calls' timeouts cannot abort it."""
+        """Return a client that shares this login but has its own connection.
+
+        A timeout on the original client therefore cannot abort the new client's calls.
+        """
         other = EtcdClient(self._endpoint, self._connector)
         other._token = self._token
         other._redactor = self._redactor
         return other
 
     async def read(self, call: Call, timeout_s: float = STATUS_TIMEOUT_S, **fields: Any) -> str:
-        """Make a call and return the response as protobuf JSON, like etcd's JSON API. Raises `CallError` on failure."""
+        """Make a gRPC call, logging in if necessary, and return the response as JSON.
+
+        The format matches etcd's JSON API. Raises `CallError` on failure.
+        """
         request = call.request(**fields)
         token = self._token
         try:

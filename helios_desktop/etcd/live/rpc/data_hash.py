@@ -14,7 +14,8 @@ async def hash_data(shared: EtcdClient, revision: int, comparison: int) -> str:
     """Request the data hash at `revision`, and return it as the JSON form of a `DataHashResponse`.
 
     If `revision` has been compacted, the latest revision is hashed instead. Hashing reads the member's whole database,
-    so this slow call gets its own connection. Raises `CallError` on failure.
+    so this slow call gets its own connection. `comparison` identifies the consistency check and is copied into the
+    result. Raises `CallError` on failure.
     """
     client = shared.with_own_connection()
     try:

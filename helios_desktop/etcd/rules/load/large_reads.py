@@ -1,8 +1,8 @@
 """Detect large client reads that strain a member.
 
-The member must have sent at least 100 MB in large responses within 30 s. In addition, either its writes are slow, or it
-sent three times its database size and its memory usage has doubled or far exceeds what the database needs. Backups and
-watch events are excluded.
+The member must have sent at least 100 MB in large responses within 30 s, not counting backups and watch events. It must
+also have slow writes or high memory usage. Memory usage is high if it has doubled or far exceeds what the database
+needs. High memory usage only counts if the member sent at least three times its database size.
 """
 
 from collections.abc import Iterator, Sequence
@@ -19,16 +19,20 @@ from helios_desktop.etcd.rules.metrics import per_second, start_ns
 from helios_protocol.timestamps import NS
 
 _LARGE_BYTES: Final = 64_000
-"""Minimum average response size. Deliberately low, since the average includes all small responses."""
+"""Minimum average response size for reads to count as large.
+
+The value is deliberately low, because small responses pull the average down.
+"""
 _HEAVY_PER_S: Final = 5 * MB  # heuristic: excludes intervals with ordinary traffic
 _MIN_BYTES: Final = 100 * MB  # heuristic: well below the 900 MB that a member sent in our large-read test
 _MIN_MEMORY: Final = 200 * MB  # heuristic: in that test, memory usage grew from 190 to 976 MB
 _BACKUP_PART_BYTES: Final = 33_000  # etcd sends backups in 32 KiB chunks (`snapshotSendBufferSize`), plus headers
 _LINGERS_NS: Final = 10 * NS  # heuristic: bridges the pauses between reads
 _BEFORE_NS: Final = 180 * NS
-"""Length of the period before the large reads in which the lowest memory usage is taken as the baseline.
+"""Lookback window for the baseline memory usage.
 
-`MemberReport.trend` keeps detailed samples for the same 3 min.
+The baseline is the lowest usage in this period before the large reads started. `MemberReport.trend` keeps detailed
+samples for the same 3 min.
 """
 
 

@@ -25,7 +25,10 @@ Shorter windows require steeper growth.
 
 
 def _before_leak(report: MemberReport, *, is_open: bool) -> Usage | None:
-    """Return the sample at which the watcher count started to grow, or None if there is no leak."""
+    """Return the sample at which the watcher count started to grow, or None if there is no leak.
+
+    `is_open` means that the leak is already being reported, in which case lower thresholds apply.
+    """
     margin = 2 if is_open else 1
     for span_ns, (least, share) in _LEAKS.items():
         growth = steady_growth(report.trend, lambda usage: usage.watchers, span_ns)

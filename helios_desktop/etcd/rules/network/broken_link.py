@@ -1,7 +1,7 @@
 """Detect missing links between otherwise healthy members, caused by a network cut or heavy packet loss.
 
-Links to a recovered member get a two-minute grace period. A member is only named if the link counts of all members
-single it out and no other fault could have distorted them.
+Links to a recovered member get a two-minute grace period. The member at fault is inferred from the number of links that
+each member reports. No member is named if these counts are ambiguous, or if another fault could have distorted them.
 """
 
 from collections.abc import Iterator, Mapping
@@ -116,7 +116,10 @@ def _count_unexplained_links(context: RuleContext, node: str, report: MemberRepo
 
 
 def _has_all_links(context: RuleContext, node: str) -> bool:
-    """Return whether the member is missing no more links than there are lost members, or False if unknown."""
+    """Return whether the member has all its expected links, or False if its link count is unknown.
+
+    One missing link is tolerated for each lost member.
+    """
     if not is_measured(context, node) or context.evidence.measurements(node)[-1].links is None:
         return False
     return context.evidence.missing_links(node) <= sum(member.is_lost for member in context.members.values())

@@ -1,8 +1,8 @@
 """Detect packet loss between members.
 
 Fires if a fraction of the leader's requests keeps failing, or if a follower briefly loses its leader twice in 20 s.
-Also fires if, for 4 s, a follower receives heartbeats but no entries or a member cannot send anything, which usually
-means that large packets are being dropped (an MTU problem).
+Also fires if a follower receives heartbeats but no entries for 4 s, or if a member cannot send anything for 4 s. These
+last two symptoms usually mean that large packets are being dropped (an MTU problem).
 """
 
 import dataclasses

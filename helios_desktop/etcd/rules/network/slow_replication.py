@@ -1,8 +1,10 @@
 """Detect unusually high latency between members, or writes that wait 0.5 s although no member is slow.
 
-On Helios, the recent median `append_entries` latency must reach 350 ms, or both 250 ms and four times its best value.
-Requests that hung while the member was lost are ignored. On etcd, both ends must twice measure 500 ms, or both 150 ms
-and three times their best value, which takes up to a minute. A slow link between two followers is only informational.
+On Helios, a link is slow if its recent median `append_entries` latency reaches 350 ms. A latency of 250 ms is enough if
+that is at least four times the link's lowest latency. Requests that hung while the member was lost are ignored.
+On etcd, a link is slow if its round-trip time reaches 500 ms. A time of 150 ms is enough if that is at least three
+times the link's lowest time. Both ends must measure at least 150 ms twice, which takes up to a minute. A slow link
+between two followers is only informational.
 """
 
 import dataclasses

@@ -1,6 +1,7 @@
 """Detect a crash loop: three restarts of a member within 5 min, with at most 2 min of uptime between them.
 
-On etcd, two restarts are enough if members restart in turn, which a single rolling restart does not explain.
+On etcd, two restarts per member are enough if several members restart in turn. A rolling restart would restart each
+member only once.
 The monitor cannot tell a crash from a clean shutdown, so the cause is only probable.
 """
 

@@ -1,6 +1,7 @@
-"""Detect a member that is within 150 of its open file limit, at which point etcd stops accepting clients.
+"""Detect a member that is running out of file descriptors.
 
-An informational note is raised at 80% of the limit. The alert is critical if no member is known to accept clients.
+etcd stops accepting clients when only 150 descriptors remain below its open file limit. An informational note is raised
+earlier, at 80% of the limit. The alert is critical if no member is known to accept clients.
 """
 
 from collections.abc import Iterator

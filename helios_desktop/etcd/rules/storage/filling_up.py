@@ -1,7 +1,8 @@
-"""Detect unexplained database growth that will reach the quota within 4 h at the rate of the last 15 min.
+"""Detect unexplained database growth that will soon reach the quota.
 
-Faster growth is detected sooner: after 3 min if 30 min remain, and after 30 s if 3 min remain. Growth that is reclaimed
-by each compaction is ignored.
+Fires if the growth rate of the last 15 min would fill the database within 4 h. Faster growth is detected sooner: after
+3 min if the database would be full within 30 min, and after 30 s if it would be full within 3 min. Growth that is
+reclaimed by each compaction is ignored.
 """
 
 from functools import partial

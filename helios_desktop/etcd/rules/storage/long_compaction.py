@@ -1,6 +1,8 @@
-"""Detect a compaction that blocks writes, either for 2 s in steps of at least 0.25 s, or in one long ongoing step.
+"""Detect a compaction that blocks writes.
 
-A long compaction that lets writes through between short steps is harmless and is not reported.
+etcd compacts in steps, and writes wait during each step. The rule fires if steps of at least 0.25 s add up to 2 s, or
+if one long step is still running. A long compaction that lets writes through between short steps is harmless and is not
+reported.
 """
 
 from collections.abc import Iterator, Sequence

@@ -1,8 +1,9 @@
 """Detect a persistently slow disk.
 
-A disk is slow if WAL fsyncs average 50 ms, or if a quarter of the writes take over 128 ms (WAL) or 256 ms (database).
-To exclude brief spikes, this must hold for three consecutive measurements, or for two with over 2 s of sync time. If it
-continues for half a minute, 1% of the writes is enough.
+A write is slow if it takes over 128 ms (WAL) or 256 ms (database). A measurement is slow if a quarter of its writes are
+slow, or if its WAL fsyncs average at least 50 ms. To exclude brief spikes, the rule requires three consecutive slow
+measurements. Two are enough if their total sync time exceeds 2 s. The rule also fires if at least 1% of the writes are
+slow in most measurements over half a minute.
 """
 
 from collections.abc import Iterator
@@ -32,7 +33,7 @@ _IN_A_ROW: Final = 3
 Two are not enough, because a single one-second spike can span two measurements.
 """
 _MOST_MEASUREMENTS: Final = 12
-"""Number of measurements, out of the last 16, with a high p99 write time at which the disk counts as slow.
+"""Number of the last 16 measurements that must have a high p99 write time for the disk to count as slow.
 
 The threshold excludes periodic spikes: one spike every 10 s affects at most 8 of the 16 measurements.
 """

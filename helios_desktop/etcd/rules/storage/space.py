@@ -117,7 +117,9 @@ def fullest(context: RuleContext) -> tuple[float, str]:
 def _forecast(report: MemberReport, span_ns: int, *, is_open: bool = False) -> _Forecast | None:
     """Forecast when the database will be full, based on its growth over the last `span_ns`.
 
-    Free space within the file counts as available, since new data fills it first.
+    Free space within the file counts as available, since new data fills it first. `is_open` means that a space finding
+    is already active, in which case growth of the file size counts too. Return None if growth is not steady, or if the
+    usage or quota is unknown.
     """
     latest = report.measurements[-1]
     growth = steady_growth(report.trend, lambda usage: usage.used_bytes, span_ns)
@@ -132,8 +134,8 @@ def _forecast(report: MemberReport, span_ns: int, *, is_open: bool = False) -> _
 def _imminent_forecast(report: MemberReport, *, is_open: bool) -> _Forecast | None:
     """Return the forecast if the database will be full soon, otherwise None.
 
-    `is_open` means that a space finding is already active. The horizon is then doubled, so that the finding does not
-    flap.
+    `is_open` means that a space finding is already active. The forecast then looks twice as far ahead, so that the
+    finding does not flap.
     """
     latest = report.measurements[-1]
     margin = 2 if is_open else 1
@@ -153,7 +155,7 @@ def _imminent_forecast(report: MemberReport, *, is_open: bool) -> _Forecast | No
 
 
 def _may_be_undone(report: MemberReport, forecast: _Forecast, span_ns: int) -> bool:
-    """Return whether upcoming compactions may stop the growth before the quota is reached."""
+    """Return whether upcoming compactions might stop the growth before the quota is reached."""
     first, last, _per_ns = forecast.growth
     content = _late_growth_content(report, forecast.growth)
     is_key_flood = content is not None and content.kind == KEYS and not content.is_probable

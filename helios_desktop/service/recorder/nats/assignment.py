@@ -42,8 +42,8 @@ def should_watch(recorder: str, cluster: str, live: Mapping[str, Presence]) -> b
     """Return whether a recorder should monitor a cluster.
 
     Rendezvous hashing ranks the recorders configured for the cluster, and the top two start monitoring it. A recorder
-    that drops out of the top two continues until two higher-ranked recorders have taken over with an equal or better
-    `WatchQuality`.
+    that drops out of the top two keeps monitoring until two higher-ranked recorders have taken over. Both must first
+    reach at least its `WatchQuality`.
 
     Args:
         recorder: The name of a recorder that has the cluster in its configuration.

@@ -113,7 +113,7 @@ class NatsClient(Client):
 
 @contextlib.contextmanager
 def cancellable() -> Iterator[None]:
-    """Raise `CancelledError` at the end of the block if this task was cancelled within it."""
+    """Ensure that a cancellation of the current task propagates, even if code in the block swallows it."""
     # WORKAROUND(Python 3.11): `asyncio.wait_for`, which nats-py uses, swallows a cancellation if the result arrives
     # at the same time. Remove this function when Python 3.12 is required.
     task = asyncio.current_task()
@@ -183,7 +183,10 @@ class NatsConnection:
         self.error = None
 
     async def close(self) -> None:
-        """Disconnect from NATS. If that fails or takes over `REQUEST_S`, abort the socket instead of raising."""
+        """Disconnect from NATS.
+
+        If disconnecting fails or takes longer than `REQUEST_S`, the socket is aborted and no error is raised.
+        """
         try:
             async with asyncio.timeout(REQUEST_S):
                 with cancellable():

@@ -26,7 +26,7 @@ class NatsConfig:
     def replicas(self) -> int:
         """The number of replicas for new buckets: 3 with at least three `servers`, otherwise 1.
 
-        Two replicas are never used, because a single server failure would cost them their quorum.
+        Two replicas are never used, because the bucket would lose quorum as soon as either server failed.
         """
         return 3 if len(self.servers) >= 3 else 1
 

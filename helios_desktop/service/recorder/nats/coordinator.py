@@ -4,7 +4,7 @@ Each recorder renews its presence key every second, and expires peers that it ha
 therefore needs no special handling: all peers expire, and this recorder monitors every cluster.
 
 Key updates arrive through plain subscriptions rather than a JetStream consumer. Subscriptions keep working during a
-NATS leader election, which takes longer than a cluster may go unmonitored.
+NATS leader election. Waiting for the election to finish could leave a cluster unmonitored for too long.
 """
 
 import asyncio
@@ -35,7 +35,10 @@ from helios_system.tasks import Tasks, keep_running, run_until_first_completed
 RENEWAL_S: Final = 1.0
 EXPIRY_S: Final = 5.0
 _ELECTION_S: Final = 15.0
-"""Time for which JetStream writes may fail before a problem is reported, to allow for a NATS leader election."""
+"""Grace period before failing JetStream writes are reported as a problem.
+
+It allows time for a NATS leader election.
+"""
 _LISTENING_STEPS: Final = 25
 """Number of short sleeps at startup, during which this recorder discovers its peers.
 
@@ -178,7 +181,7 @@ class Coordinator:
         return watchers(cluster, self._peers.live)
 
     async def ask(self, recorder: str, subject: str, cluster: str, timeout_s: float) -> bytes:
-        """Send a request to another recorder, and return its response. Raises one of `FAILURES`.
+        """Send a request to another recorder, and return its response. Catch `FAILURES` to handle errors.
 
         Args:
             recorder: A name from `other_watchers`.

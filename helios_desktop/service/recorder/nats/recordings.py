@@ -1,4 +1,7 @@
-"""Store recordings in the NATS object store, with one object per cluster and hour merged from all recorders."""
+"""Store recordings in the NATS object store.
+
+Each object holds one hour of one cluster's history, merged from all recorders.
+"""
 
 import asyncio
 import hashlib
@@ -63,9 +66,10 @@ class _RecordedSpan(NamedTuple):
 
 
 class SharedRecordings:
-    """Stores recordings in NATS as one object per cluster and hour. Queued uploads require `run` as a background task.
+    """Recording storage in NATS, with one object per cluster and hour.
 
-    In all methods, `cluster` is a result of `shared_name`, and hours are counted from the epoch.
+    Start `run` as a background task to process queued uploads. In all methods, `cluster` is a result of `shared_name`,
+    and hours are counted from the epoch.
     """
 
     def __init__(self, connection: NatsConnection) -> None:
@@ -140,8 +144,8 @@ class SharedRecordings:
             hour: The number of the hour since the epoch.
 
         Returns:
-            True if the journal has nothing to add for this hour. False if the caller must call again: after a failure,
-            and also after a successful upload, because another recorder may overwrite it.
+            True if the journal has nothing to add for this hour. False if the caller must try again later. Even a
+            successful upload returns False, because another recorder might overwrite the object.
         """
         within = hour * HOUR_NS, (hour + 1) * HOUR_NS
         try:
@@ -258,7 +262,10 @@ def _covers(spans: Sequence[_RecordedSpan], since_ns: int, until_ns: int) -> boo
 
 
 def _spans(path: Path, since_ns: int, until_ns: int) -> list[_RecordedSpan]:
-    """Return a file's gapless spans within the time range, in order. Raises `RecordingError`."""
+    """Return a file's gapless spans within the time range, oldest first.
+
+    A missing file has no spans. An unreadable file raises `RecordingError`.
+    """
     if not path.exists():
         return []
     bounds = list[list[int]]()
@@ -278,7 +285,7 @@ def _spans(path: Path, since_ns: int, until_ns: int) -> list[_RecordedSpan]:
 
 
 def _without_missed_slots(spans: Sequence[_RecordedSpan], others: Sequence[_RecordedSpan]) -> list[_RecordedSpan]:
-    """Remove the time slots from `spans` that lack cluster data but for which `others` have data.
+    """Return `spans` without the time slots in which only `others` have cluster data.
 
     A recorder keeps recording even when it cannot reach the cluster. Removing these empty slots lets another recorder's
     data replace them.

@@ -62,7 +62,10 @@ class SharedAlerts:
 
     @property
     def is_stored(self) -> bool:
-        """Whether NATS is known to have the notifier's current `shared_log`; False outside `sharing`."""
+        """True if the notifier's current `shared_log` is known to be stored in NATS.
+
+        Always False outside a `sharing` block.
+        """
         return self._notifier is not None and self._notifier.shared_log == self._stored
 
     @asynccontextmanager
@@ -154,15 +157,17 @@ def is_finished(entry: SentAlert) -> bool:
 
 
 def outdated_entries(own: NotificationLog, shared: NotificationLog) -> NotificationLog:
-    """Find local alerts that have already been pruned from the shared log, to avoid resending them.
+    """Return resolved copies of the local alerts that have been pruned from the shared log.
+
+    An alert that is missing from `shared` counts as pruned if `shared` has at least `KEPT_ENTRIES` newer finished
+    entries.
 
     Args:
         own: The notification log that this recorder has kept from an earlier run.
         shared: The notification log in NATS.
 
     Returns:
-        The pruned entries, marked as resolved and delivered, for the caller to merge into `own`. An entry counts as
-        pruned if it is missing from `shared`, and `shared` has at least `KEPT_ENTRIES` newer finished entries.
+        The copies, which are also marked as delivered. Merge them into `own`, so that the alerts are not sent again.
     """
     finished = [entry.active.since_ns for entry in shared.values() if is_finished(entry)]
     found: NotificationLog = {}
@@ -187,9 +192,9 @@ def _read(data: bytes) -> NotificationLog:
 
 
 def _is_valid_entry(key: str, entry: SentAlert) -> bool:
-    """Return whether a well-behaved gateway could have produced the entry.
+    """Return whether a well-behaved recorder could have produced the entry.
 
-    A forged entry could suppress later alerts or their resolutions.
+    This guards against forged entries, which could suppress later alerts or their resolutions.
     """
     active = entry.active
     last = entry.resolved or active

@@ -1,4 +1,4 @@
-"""Backend for a cluster shared between recorders, monitored locally only while assigned or in use by clients."""
+"""Gateway backend for a cluster that several recorders share through NATS."""
 
 import asyncio
 import dataclasses
@@ -80,7 +80,7 @@ class CoordinatorView(Protocol):
 
 
 class SharedCluster(ObservedCluster):
-    """A cluster that this recorder monitors only while it is assigned here or has local clients.
+    """A shared cluster, monitored only while it is assigned to this recorder or local clients need its data.
 
     Args:
         config: The cluster's name, addresses and credentials.
@@ -128,7 +128,7 @@ class SharedCluster(ObservedCluster):
     def watch_quality(self) -> WatchQuality:
         """Return the quality of this recorder's view of the cluster.
 
-        In the result, `has_data` means that the recorder knows the cluster's current state, and `is_warm` that
+        In the result, `has_data` means that the recorder knows the cluster's current state. `is_warm` means that
         the recorder became responsible for the cluster more than `WARM_S` seconds ago.
         """
         monitor = self._monitor
@@ -191,7 +191,8 @@ class SharedCluster(ObservedCluster):
     def readiness(self) -> ClusterReadiness:
         """Return the checks of `ObservedCluster.readiness`, plus whether NATS is available.
 
-        Once peer discovery has finished, the checks are skipped for a cluster that is left to other recorders.
+        The checks are skipped if this recorder is not responsible for the cluster (see `is_mine`). During initial peer
+        discovery, they always run.
         """
         if not (self.is_mine or self._coordinator.is_starting):
             return _NOT_MINE[self._monitor is not None]
@@ -201,9 +202,9 @@ class SharedCluster(ObservedCluster):
     def overview(self) -> dict[str, Any]:
         """Return the web page's data, in the format of `Overview.describe`, without waiting.
 
-        If another recorder is responsible for the cluster, request its overview in the background and return its
-        previous response, unless that has expired. If no data is available yet, return a placeholder with unknown
-        health and the loading flag `is_reading` set.
+        If another recorder is responsible for the cluster, return the cached overview from that recorder and refresh
+        the cache in the background. An expired overview is not used. If no data is available, return a placeholder with
+        unknown health and the loading flag `is_reading` set.
         """
         if not self.is_mine:
             if not self._runs("overview"):
@@ -222,7 +223,8 @@ class SharedCluster(ObservedCluster):
     async def write_recording(self, target: Path, since_ns: EpochNs, until_ns: EpochNs) -> bool:
         """Write a time range of the recording to a new file, and fill its gaps from the recordings in NATS.
 
-        This can wait, with a timeout, for other recorders to upload their latest data. NATS errors are suppressed.
+        To fill recent gaps, this first asks other recorders to upload their latest data, and waits up to `_RECORDING_S`
+        for each. NATS errors are suppressed.
 
         Args:
             target: The file to create.

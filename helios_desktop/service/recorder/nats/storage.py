@@ -28,7 +28,8 @@ FAILURES: Final = (NatsError, OSError, SharingError, *MALFORMED)
 def shared_name(cluster: str) -> str:
     """Convert a cluster's configured name to its name in NATS keys and subjects: "prod" becomes "helios-prod".
 
-    Invalid characters are replaced with "-", in which case a checksum is appended to avoid collisions.
+    Invalid characters are replaced with "-". If any are replaced, a checksum of the original name is appended to avoid
+    collisions.
     """
     name = _INVALID_IN_NAME.sub("-", cluster)
     return f"helios-{name}" if name == cluster else f"helios-{name}-{zlib.crc32(cluster.encode()):08x}"

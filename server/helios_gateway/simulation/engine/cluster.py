@@ -183,7 +183,9 @@ class RaftCluster(World):
         self.servers[node].stop(reason)
 
     def add(self, node: str | None = None, *, is_started: bool = True) -> str:
-        """Create a node, request its membership, and return its name.
+        """Create a node and return its name.
+
+        The node joins the cluster through a membership change, which completes as the simulation advances.
 
         Args:
             node: A name such as "node4", or None for the first free name.

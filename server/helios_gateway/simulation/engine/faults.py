@@ -83,7 +83,10 @@ class TakeSnapshot(Struct, frozen=True, forbid_unknown_fields=True, tag_field="f
 
 
 class Partition(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="partition"):
-    """Fault that partitions `nodes` from the other nodes. If `one_way`, only their outgoing messages are dropped."""
+    """Fault that cuts `nodes` off from the rest of the cluster.
+
+    If `one_way` is true, only the messages sent by `nodes` are dropped.
+    """
 
     nodes: tuple[str, ...]
     one_way: bool = False
@@ -114,7 +117,10 @@ class SlowDisk(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault
 
 
 class PacketLoss(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="lose"):
-    """Fault that drops a fraction (0 to 1) of messages to and from a node (default: all nodes). 0 clears the fault."""
+    """Fault that randomly drops messages to and from a node, or all nodes if `node` is omitted.
+
+    `loss` is the fraction of messages to drop, from 0 to 1. A value of 0 clears the fault.
+    """
 
     loss: float
     node: str | None = None

@@ -95,8 +95,9 @@ class RpcTimings:
     def add(self, duration_s: float, now: float) -> None:
         """Record a successful round trip that ended at `now`, in simulated seconds.
 
-        The Go server's requests to an unreachable peer hang until the peer is back. To imitate this, each success also
-        completes up to two timed-out requests, oldest first, and adds their waiting times to `RpcRecord.waited_s`.
+        The Go server's requests to an unreachable peer hang until the peer is back. To imitate this, timed-out requests
+        are remembered. Each call treats the two oldest, if any, as finally answered. Their waiting times are reported
+        in `RpcRecord.waited_s`.
         """
         self.waited.append(duration_s)
         self.waited += (now - self.hung_since.popleft() for _request in range(min(2, len(self.hung_since))))
@@ -156,8 +157,8 @@ def _percentile(sorted_values: list[float], fraction: float) -> float:
 class PeerTimings:
     """Round-trip time collector for one peer, with an `RpcTimings` per RPC type.
 
-    Record each round trip twice: add it to the `RpcTimings` of its type, and append its duration in seconds to
-    `recent`. `to_record` computes the statistics across all types from `recent`.
+    The caller adds each round trip to the matching `RpcTimings`. It must also append the duration in seconds to
+    `recent`, which holds the samples for the combined statistics.
     """
 
     def __init__(self) -> None:
@@ -250,7 +251,9 @@ class RoundTrips:
             del self._pending[request_id]
 
     def to_record(self, addresses: dict[str, str]) -> dict[str, PeerRecord]:
-        """Return the round-trip statistics by peer name, sorted. Call `expire` first.
+        """Return each peer's round-trip statistics, keyed and sorted by peer name.
+
+        Call `expire` first, so that timed-out requests are counted.
 
         Args:
             addresses: The address of each peer to report, by name. Peers that were never contacted are omitted.

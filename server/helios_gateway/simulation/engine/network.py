@@ -48,7 +48,8 @@ class NetworkProfile(Struct, frozen=True):
 
     Attributes:
         delay_s: The minimum one-way latency.
-        jitter_s: The maximum random latency added to a message. Most get much less, so messages can be reordered.
+        jitter_s: The maximum random latency added to a message. Small values are much more likely than large ones.
+            Jitter can reorder messages.
         loss: The fraction of messages that are dropped, 0 to 1.
         duplication: The fraction of messages that arrive twice, 0 to 1.
         bytes_per_s: The bandwidth for snapshots.

@@ -78,8 +78,8 @@ class SimulatedNode:
 
     Args:
         node: The name, such as "node1".
-        storage: The disk. It survives the process, and even the removal of the node: without its old vote, a node that
-            is added again could vote twice in a term.
+        storage: The simulated disk, which persists across restarts. It is also kept when the node is removed, because a
+            re-added node that forgot its vote could vote twice in one term.
         world: The environment shared with the other nodes.
 
     Attributes:
@@ -133,7 +133,10 @@ class SimulatedNode:
         self.is_frozen = True
 
     def thaw(self) -> None:
-        """Resume a frozen process, handling its backlog before its timers."""
+        """Resume a frozen process.
+
+        Messages that arrived during the freeze are handled before any overdue timer fires.
+        """
         self.is_frozen = False
         backlog = self._backlog
         self._backlog = []
@@ -187,10 +190,14 @@ class SimulatedNode:
         self._round_trips.connection_refused(request)
 
     def change_membership(self, voter: str, *, is_add: bool) -> bool:
-        """Ask this node, as leader, to add (`is_add`) or remove the member named `voter`.
+        """Ask this node, as leader, to add or remove a member.
+
+        Args:
+            voter: The member's name.
+            is_add: True to add the member, or False to remove it.
 
         Returns:
-            Whether the change is committed. Repeat the call until it is. A stopped node always returns False.
+            True once the change is committed. Until then, the caller must retry. A stopped node always returns False.
         """
         if self.raft is None:
             return False
@@ -203,9 +210,10 @@ class SimulatedNode:
         return is_done
 
     def update_timer(self) -> None:
-        """Schedule `Raft.tick` for the server's deadline, unless an earlier timer is set or the process is stopped.
+        """Schedule `Raft.tick` to run at the server's next deadline.
 
-        Call this after each direct call to `raft` that can move the deadline.
+        Does nothing if the process is stopped or an earlier tick is already scheduled. Call this after any `Raft`
+        method that can change the deadline.
         """
         if self.raft is not None and self.raft.deadline < self._timer_s:
             # The deadline of a process that was frozen can be in the past.

@@ -36,7 +36,7 @@ class FollowerProgress:
     Args:
         peer: The follower's name.
         next_index: The index of the next entry to send.
-        now: The current time, in simulated seconds, like all times here.
+        now: The current time. All times in this class are in simulated seconds.
 
     Attributes:
         match_index: The highest index that the follower is known to have.
@@ -184,9 +184,10 @@ class Raft:
     # Called by the node
 
     def tick(self, now: float) -> None:
-        """Handle the `deadline`: a leader sends heartbeats, any other voter starts an election.
+        """Handle an expired heartbeat or election timer.
 
-        Call this when `now`, in simulated seconds, has reached `deadline`. The method does not check that.
+        A leader sends heartbeats, and any other voter starts an election. The caller must ensure that `now`, in
+        simulated seconds, has reached `deadline`.
         """
         if self.leader_state is not None:
             self._send_heartbeats(self.leader_state, now)
@@ -220,7 +221,8 @@ class Raft:
         """Append a client's request to the log. The next heartbeat replicates it.
 
         Returns:
-            False if this server is not the leader, or is transferring leadership. True does not mean committed.
+            True if the entry was appended, although it is not committed yet. False if this server is not the leader or
+            is transferring leadership.
         """
         if self.leader_state is None or self.leader_state.transfer_target:
             return False
@@ -276,10 +278,10 @@ class Raft:
             self.leader_state.progress[peer] = FollowerProgress(peer, self.storage.log.last_index + 1, now)
 
     def transfer_leadership(self, target: str, now: float) -> None:
-        """Transfer leadership to the voter `target`. The leader gives up after an election timeout.
+        """Start transferring leadership to the voter `target`.
 
-        Nothing happens unless this server is the leader and replicates to `target`. `now` is the current time, in
-        simulated seconds.
+        The transfer is aborted if it takes longer than an election timeout. Does nothing unless this server is the
+        leader and `target` is one of its followers. `now` is the current time, in simulated seconds.
         """
         if self.leader_state is not None and target in self.leader_state.progress:
             self.leader_state.transfer_target = target
@@ -288,7 +290,12 @@ class Raft:
             self._send_timeout_now(self.leader_state)
 
     def start_snapshot(self) -> bool:
-        """Start a snapshot. Return False if one is being written, or if nothing was applied since the last one."""
+        """Start writing a snapshot of the state machine.
+
+        Returns:
+            True if the write started. False if another write is in progress or the latest snapshot is already up to
+            date.
+        """
         if self._pending_snapshot is not None or self.last_applied == self.storage.snapshot.index:
             return False
 
@@ -356,10 +363,10 @@ class Raft:
     # Elections
 
     def _can_campaign(self) -> bool:
-        """Return whether this server may start an election, which requires being a voter.
+        """Return whether this server is a voter, and is therefore allowed to start an election.
 
         A server still counts as a voter until its removal is committed. If the removal entry has not been replicated,
-        this server has the newest log, and may be the only one that can win (Raft thesis, 4.2.2).
+        this server has the newest log and might be the only one that can win (Raft thesis, 4.2.2).
         """
         index, latest = self.storage.configurations[-1]
         if self.id in latest.voters:
@@ -533,7 +540,10 @@ class Raft:
             self._on_match(leader_state, progress, reply.index, now)
 
     def _on_match(self, leader_state: LeaderState, progress: FollowerProgress, index: int, now: float) -> None:
-        """Advance a follower's match index, then commit entries, promote a learner or transfer leadership if ready."""
+        """Record that a follower's log matches the leader's log up to `index`.
+
+        This can advance the commit index, finish a learner's catch-up round, or unblock a pending leadership transfer.
+        """
         progress.match_index = index
         if progress.next_index <= index:
             progress.next_index = index + 1
@@ -668,9 +678,10 @@ class Raft:
             self._update_configuration()
 
     def _index_before_term_of(self, index: int) -> int:
-        """Return the last log index before the term of the conflicting entry at `index`.
+        """Return the `prev_index` that the leader should try after a log conflict at `index`.
 
-        This lets the leader skip the whole term instead of retrying one entry at a time (Raft paper, section 5.3).
+        Walks back past all uncommitted entries that have the conflicting entry's term. The leader can then skip the
+        whole term instead of retrying one entry at a time (Raft paper, section 5.3).
         """
         log = self.storage.log
         term = log.term_at(index)

@@ -104,7 +104,10 @@ class RaftLog:
         self.base_index = index
 
     def reset(self, index: int, term: int) -> None:
-        """Delete all entries, and continue after the entry with this index and term."""
+        """Delete all entries, and set the log's base to `index` and `term`.
+
+        The next entry will be appended at `index + 1`.
+        """
         self.entries.clear()
         self.base_index = self.last_index = index
         self.base_term = self.last_term = term
@@ -263,7 +266,8 @@ class AppendReply(_Rpc, frozen=True, gc=False):
 
     Attributes:
         is_success: Whether the follower accepted the request.
-        index: The last index up to which the logs match. After a failure, the `prev_index` that the leader should try.
+        index: On success, the highest index at which the follower's log matches the leader's. On failure, the
+            `prev_index` that the leader should try next.
     """
 
     is_success: bool

@@ -107,7 +107,8 @@ SimulationEvent = StateChanged | PeerChanged | SnapshotTaken | MetricsChanged | 
 class RpcRecord(Struct, frozen=True):
     """Round-trip statistics for one RPC type.
 
-    The fields from `last_ms` to `p99_ms` are computed from `recent_ms`, and are 0 if it is empty.
+    The last, minimum, maximum, average and percentile values are computed from `recent_ms`. They are 0 if there are no
+    samples.
 
     Attributes:
         count: The total number of completed round trips.
@@ -242,7 +243,8 @@ class NodeView(Struct, frozen=True):
         last_log_term: The term of the last log entry.
         leader: The leader's name, or "" if unknown.
         peers: The other members of the node's configuration, sorted.
-        latency: The round trips by peer, sorted; only peers to which the node has sent a request since it started.
+        latency: Round-trip statistics, keyed and sorted by peer name. Peers that have not been contacted since the node
+            started are omitted.
         uptime: The runs and events of the process.
         snapshots: The last hundred snapshots, oldest first.
         metrics: The custom metrics by name.

@@ -99,8 +99,8 @@ class Simulation:
     def start_random_faults(self) -> None:
         """Start injecting random faults.
 
-        Call this at most once, and only if the simulation was created with `is_stable`. Each call adds another
-        schedule of faults.
+        The constructor already calls this unless `is_stable` is True. Do not call it a second time, or two fault
+        schedules will run in parallel.
         """
         Chaos(self._cluster, random.Random(f"{self._seed} life"))
 
@@ -140,9 +140,10 @@ class Simulation:
 
 
 class Clients:
-    """Simulated workload of 10 to 40 client sessions that each send one write at a time, and report metrics.
+    """Simulated client workload that generates writes and reports custom metrics.
 
-    The constructor schedules the work on the cluster's event queue, and replaces `cluster.on_committed`.
+    There are 10 to 40 client sessions, and each sends one write at a time. The constructor schedules the work on the
+    cluster's event queue, and replaces `cluster.on_committed`.
     """
 
     def __init__(self, cluster: RaftCluster, rng: random.Random) -> None:
@@ -216,7 +217,10 @@ class Clients:
                     self._schedule_request(pending[1])
 
     def _report_metrics(self, _: int) -> None:
-        """Report the metrics to every running node, as clients of a gateway do."""
+        """Send the changed client metrics to every responding node, and schedule the next report.
+
+        This imitates the metric reports that real clients send to a gateway.
+        """
         now = self._event_queue.now
         metrics = self._metrics()
         for server in self._cluster.servers.values():
@@ -250,11 +254,13 @@ class Clients:
 class Chaos:
     """Random fault injector that only acts while the cluster is healthy.
 
-    Three faults run on independent schedules: a node joins temporarily, the leader crashes, and leadership is
-    transferred. They first occur within 30, 100 and 150 seconds respectively, so that a client monitoring any single
-    node sees a role change within three minutes.
+    The constructor schedules three recurring faults on the cluster's event queue. Each has its own schedule:
 
-    The constructor schedules the first faults on the cluster's event queue; no further calls are needed.
+    - A node joins temporarily (first within 30 s).
+    - The leader crashes (first within 100 s).
+    - Leadership is transferred (first within 150 s).
+
+    With this timing, a client monitoring any single node sees a role change within three minutes.
     """
 
     def __init__(self, cluster: RaftCluster, rng: random.Random) -> None:
@@ -325,6 +331,9 @@ class Chaos:
 
 
 def _last_leader_key(server: SimulatedNode) -> tuple[float, int]:
-    """Return a sort key that puts nodes that have not led first, followed by the least recent leaders."""
+    """Return a sort key that orders nodes by when they were last leader, earliest first.
+
+    Nodes that have not been leader since they started sort before all others.
+    """
     last_leader_s = server.uptime.last_leader_s
     return (-1.0 if last_leader_s is None else last_leader_s, int(server.id.removeprefix("node")))

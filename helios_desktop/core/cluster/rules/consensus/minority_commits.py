@@ -1,6 +1,6 @@
 """Detect a leader that commits writes without a responding majority, which violates Raft (Raft paper §5.3).
 
-The Helios Go server does this when it has exactly half of the members.
+The Helios Go server does this when exactly half of the members, including the leader, are available.
 """
 
 from collections.abc import Iterator

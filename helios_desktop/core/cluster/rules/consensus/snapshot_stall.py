@@ -1,6 +1,7 @@
-"""Detect a Helios Go server leader that stalls because a snapshot left its log shorter than its commit index.
+"""Detect a leader that stops committing after a snapshot, a fault of the Helios Go server.
 
-This is also visible on its followers, whose commit indices drop to the length of that log.
+The snapshot leaves the leader's log shorter than its commit index. The followers' commit indices then drop to the
+length of that log.
 """
 
 from collections.abc import Iterator

@@ -1,6 +1,7 @@
 """Detect split brain, where two members persistently claim leadership.
 
-They must either be in the same term, or each have a majority of a different member list.
+Fires if both claim the same term. Also fires if their member lists differ and each is followed by a majority of its own
+list.
 """
 
 from collections.abc import Iterator

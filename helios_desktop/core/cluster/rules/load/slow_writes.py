@@ -1,4 +1,4 @@
-"""Detect writes that are still being applied, but are delayed by 0.5 s or more or are partly failing."""
+"""Detect degraded writes: the cluster still applies writes, but some fail or are delayed by at least 0.5 s."""
 
 from collections.abc import Iterator
 

@@ -1,6 +1,6 @@
 """Detect a member that is running but cut off from its peers.
 
-The cause is only reported as probable if there were recent symptoms of packet loss.
+After recent symptoms of packet loss, the partition is reported as probable rather than confirmed.
 """
 
 from collections.abc import Iterator

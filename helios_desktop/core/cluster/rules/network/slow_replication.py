@@ -1,7 +1,8 @@
 """Detect unusually high replication latency between members.
 
-Fires if the recent median `append_entries` latency reaches 350 ms, or both 250 ms and four times its best value.
-Requests that hung while the member was lost are ignored.
+Fires if a link's recent median `append_entries` latency reaches a threshold. The threshold is four times the lowest
+latency seen on that link, clamped to between 250 ms and 350 ms. Requests that hung while the member was lost are
+ignored.
 """
 
 from collections.abc import Iterator

@@ -51,7 +51,11 @@ def find_loops(context: RuleContext, needed: int = CRASH_LOOP_RESTARTS) -> Itera
 
 
 def recent_restarts(context: RuleContext, node: str) -> list[MemberChange]:
-    """Return the member's restarts within `CRASH_LOOP_NS` and since its last stable run, oldest first."""
+    """Return the member's restarts within `CRASH_LOOP_NS`, oldest first.
+
+    If the member stayed up for longer than `RESTART_PAUSE_NS` between two restarts, the restarts before that period are
+    omitted.
+    """
     # Freeze the window while another restart is expected. Otherwise, a slow loop would resolve before each crash.
     latest = changes(context, "restarted", RESTART_PAUSE_NS, node)
     waited_ns = context.now_ns - latest[-1].at_ns if latest else 0

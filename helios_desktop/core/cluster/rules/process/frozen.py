@@ -1,7 +1,8 @@
-"""Detect a frozen process: it accepts connections without responding, or later resumes with its uptime intact.
+"""Detect a frozen process.
 
-Silence alone is not enough, since the host may be powered off. In retrospect, a host that was cut off looks the same as
-a freeze.
+Fires if a member accepts connections but does not respond. Silence alone is not enough, since the host might be powered
+off. Can also fire when a lost member returns without having restarted. In retrospect, a host that was cut off from the
+network can look the same.
 """
 
 from collections.abc import Iterator

@@ -1,4 +1,7 @@
-"""Detect a server that stops responding to the monitor while others respond, in clusters without peer reports."""
+"""Detect a server that stops responding to the monitor while other servers still respond.
+
+Applies only to clusters whose servers do not report whether they can reach their peers.
+"""
 
 from collections.abc import Iterator
 from typing import Final
