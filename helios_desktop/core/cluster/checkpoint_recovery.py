@@ -77,7 +77,9 @@ def restore_checked(stored: bytes, fold_version: int) -> ClusterState:
 
 
 def with_repair(step: Callable[[ClusterState], T], state: ClusterState) -> T:
-    """Return `step(state)`. If that raises, log a warning and retry once with a state rebuilt from the last reports.
+    """Run `step(state)` and return its result, recovering from an inconsistent checkpoint if necessary.
+
+    If `step` raises, log a warning and retry once with a state rebuilt from the servers' last reports.
 
     Args:
         step: The function to run. It must be safe to call twice. Exceptions from the retry propagate.
@@ -94,9 +96,10 @@ def with_repair(step: Callable[[ClusterState], T], state: ClusterState) -> T:
 
 
 def _validate(state: ClusterState) -> ClusterState:
-    """Validate a restored state by applying a trial tick, and return the state unchanged.
+    """Return a restored state unchanged, or raise an exception if it is inconsistent.
 
-    Validation cannot wait for the next observation, because the state may be displayed before then.
+    The topic and member tables must be complete, and the reducer must be able to apply a trial clock tick. Validation
+    cannot wait for the next observation, because the state may be displayed before then.
     """
     # Only the front ends rely on these two invariants from `state.py`, so the reducer would not detect a violation.
     has_topics = all(list(observer.traffic.topics) == list(Topic) for observer in state.observers.values())

@@ -74,7 +74,7 @@ EvaluationResult = tuple[ClusterState, list[Event]]
 def after_report(
     state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation
 ) -> EvaluationResult:
-    """Apply a changed report to the members, term and write history, and re-evaluate health if needed.
+    """Update the member list, term and write history from a server's new report, and re-evaluate health if needed.
 
     Args:
         state: The cluster state, already containing `after`.
@@ -149,7 +149,7 @@ def _check_for_data_loss(
 
 
 def _is_update_due(state: ClusterState, before: ObserverState, after: ObserverState, *, has_status: bool) -> bool:
-    """Return whether a report requires an immediate evaluation instead of waiting for the next tick."""
+    """Return whether a server's new report requires health to be re-evaluated now, not at the next clock tick."""
     is_refresh_due = has_status and after.capabilities.has_topics and state.now_ns - _updated_ns(state) > _REFRESH_NS
     return is_refresh_due or _trigger_fields(before) != _trigger_fields(after)
 
@@ -159,7 +159,7 @@ def _updated_ns(state: ClusterState) -> int:
 
 
 def _trigger_fields(observer: ObserverState) -> tuple[object, ...]:
-    """Return the fields that trigger an immediate evaluation when they change."""
+    """Return the parts of a server's state, such as role and term, whose change triggers a health evaluation."""
     report = observer.report
     leader = None if report.status is None else report.status.value.leader
     role = None if report.role is None else report.role.value
@@ -177,8 +177,9 @@ def _trigger_fields(observer: ObserverState) -> tuple[object, ...]:
 def _with_earliest_time(event: Event, observer: ObserverState) -> Event:
     """Return the event with its earliest possible time (`after_ns`) corrected for delivery delay.
 
-    This applies only if `after_ns` is the arrival time of the previous status. The corrected value is the earliest time
-    at which the server could have generated that status.
+    A change may have happened while the server's previous status was still in transit. If `after_ns` is the arrival
+    time of that status, it is therefore replaced with the earliest time at which the server could have generated the
+    status. Otherwise, the event is unchanged.
     """
     status = observer.report.status
     if status is None or event.after_ns != status.at_ns:
@@ -187,7 +188,10 @@ def _with_earliest_time(event: Event, observer: ObserverState) -> Event:
 
 
 def _with_restart(state: ClusterState, restart: MemberChange) -> ClusterState:
-    """Record a restart, ignoring duplicate reports from other observers of the same member."""
+    """Record a member's restart, unless it was already reported through another connection.
+
+    The restart may be evidence for an outage that was retracted as unconfirmed. If so, that outage is restored.
+    """
     is_known = any(
         (other.kind, other.node) == (restart.kind, restart.node) and other.at_ns > restart.after_ns
         for other in state.changes
@@ -216,11 +220,11 @@ def reset_cluster(state: ClusterState) -> ClusterState:
 def evaluate_health(
     state: ClusterState, observation: Observation, previous: Observation | None = None
 ) -> EvaluationResult:
-    """Compute the cluster's health from the reports that are valid at `state.now_ns`.
+    """Compute the cluster's health from the server reports that are still current at `state.now_ns`.
 
     Args:
         state: The state with the latest reports.
-        observation: The observation that triggered the evaluation. Only ticks open and close incidents.
+        observation: The observation that triggered the evaluation. Only clock ticks open and close incidents.
         previous: The report that `observation` replaces, if any. Leader change events cite it as evidence.
 
     Returns:
@@ -299,7 +303,10 @@ def _without_members(state: ClusterState) -> ClusterHealth:
 
 
 def _with_no_data_spans(state: ClusterState) -> ClusterState:
-    """Open a `NoDataSpan` when all servers are stale, and close it when the next status arrives."""
+    """Track the periods in which the monitor has no current status from any server.
+
+    A period (`NoDataSpan`) is opened when every server's status is stale, and closed when the next status arrives.
+    """
     spans = state.blind_spans
     observers = state.active_observers
     has_status = any(not observer.freshness.is_stale for observer in observers)
@@ -374,7 +381,7 @@ def _was_election_observed(evidence: Evidence, leadership: Leadership) -> bool:
 
 
 def _apply_rules(context: RuleContext) -> list[Finding]:
-    """Run the rules and return their findings, keeping only the highest-priority cause for each member."""
+    """Run the diagnosis rules and return their findings, keeping only the highest-priority cause for each member."""
     findings: list[Finding] = []
     explained_nodes: set[str] = set()
     for rule in rules_for(context.state.source):
@@ -386,10 +393,11 @@ def _apply_rules(context: RuleContext) -> list[Finding]:
 
 
 def _explains(rule: Rule, context: RuleContext, node: str) -> bool:
-    """Return whether a finding from `rule` suppresses lower-priority causes for `node`.
+    """Return whether a finding from `rule` explains the problem with `node`, so lower-priority causes are skipped.
 
-    For a lost member, the result is True unless the rule detects a recurring pattern, because each individual loss must
-    still be recorded. For any other member, the result is True unless the rule detects planned maintenance.
+    It does, with two exceptions. A recurring pattern does not explain a member that is unreachable or partitioned,
+    because each individual failure must still be recorded. Planned maintenance explains only members that are
+    unreachable or partitioned.
     """
     is_lost = node in context.members and context.members[node].is_lost
     return not rule.is_pattern if is_lost else not rule.is_planned
@@ -457,9 +465,10 @@ def _tolerance(
 
 
 def _reasons(findings: Sequence[Finding], members: Iterable[MemberHealth]) -> tuple[Reason, ...]:
-    """Collect the reasons for the cluster's health level from its findings and members, most severe first.
+    """Collect the reasons for the cluster's health level from the rules' findings and the members, most severe first.
 
-    A lost member's own reason is omitted if a finding already covers that member.
+    The reason attached to an unreachable or partitioned member is omitted if a finding already reports a problem with
+    that member.
     """
     reasons = []
     explained_nodes: set[str] = set()
@@ -554,9 +563,11 @@ def _leader_events(
 
 
 def _is_leader_unconfirmed(state: ClusterState, old: LeadershipSpan, new: LeadershipSpan) -> bool:
-    """Return whether the new leader is known only from members that may have been partitioned.
+    """Return whether the new leader is known only second-hand, from members that may have been partitioned.
 
-    If so, the election could have happened long before these members reported it.
+    True if the new leader does not itself report the leader role, and the latest outage is unconfirmed and lasted
+    beyond the old leader's election (if that was observed). The new leader could then have been elected long before
+    these members reported it.
     """
     observers = state.observers.values()
     is_claimed = any(observer.node == new.leader and observer.report.has_role(Role.LEADER) for observer in observers)
@@ -572,10 +583,11 @@ def _leader_lost(old: LeadershipSpan, state: ClusterState, observation: Observat
 
 
 def _elected_after_ns(before: ClusterState, new: LeadershipSpan, reporter: str, outage_ns: int | None) -> int | None:
-    """Return a lower bound for the election time, or None if unknown.
+    """Return the earliest time at which the new leader can have been elected, or None if unknown.
 
-    If `reporter` is the new leader, use its last status from before the election. If `reporter` is a follower, prefer
-    the start of the outage (`outage_ns`), because followers can learn of an election late.
+    `reporter` names the server that reported the leader change. If it belongs to the new leader, use its last status
+    from before the election. If it belongs to a follower, prefer the start of the write outage (`outage_ns`), because
+    followers can learn of an election late.
     """
     observer = before.observers.get(reporter)
     if observer is None:
@@ -607,10 +619,10 @@ def _member_events(before: ClusterState, after: ClusterState, observation: Obser
 
 
 def _lost_since_ns(state: ClusterState, node: str) -> int | None:
-    """Return the time at which the member was detected as lost, or None if it is not lost.
+    """Return the time at which the member was found to be lost (unreachable or partitioned).
 
-    A member recovers when it becomes reachable, or reports the follower role after being unreachable. Unknown
-    reachability alone does not count as recovery.
+    Return None if it was never lost or has recovered. A member recovers when it becomes reachable, or reports the
+    follower role after being unreachable. Unknown reachability alone does not count as recovery.
     """
     lost_ns = None
     has_followed = False

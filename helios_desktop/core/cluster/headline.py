@@ -1,4 +1,4 @@
-"""Summarize findings as the cluster's health level, headline and detail text."""
+"""Summarize the diagnosis rules' findings as the cluster's health level, headline and detail text."""
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import product
@@ -123,7 +123,7 @@ def _adds_to(finding: Finding, first: Finding) -> bool:
 
 
 def tunnel_warning(observers: Iterable[ObserverState]) -> str:
-    """Return a warning that lists the observers whose tunnel or forwarded port may be down, or "" if there are none."""
+    """Return a warning that names the nodes whose tunnel or forwarded port may be down, or "" if there are none."""
     nodes = sorted_names({observer.node or observer.name for observer in observers if observer.is_tunnel_in_doubt})
     return f"The tunnel or forwarded port to {members_text(nodes)} may have ended." if nodes else ""
 
@@ -162,7 +162,12 @@ def headline_incident(state: ClusterState, health: ClusterHealth) -> Incident | 
 
 
 def headline_covers(health: ClusterHealth, incident: Incident) -> bool:
-    """Return whether the headline names every fault of an incident."""
+    """Return whether the cluster's health headline already describes every fault in `incident`.
+
+    The headline describes the first of `health.findings`. Each fault must have the same cause as that finding, and
+    concern one of its nodes or the whole cluster. A headline about an unresponsive quorum also covers the individual
+    unresponsive nodes. The result is False for a healthy cluster.
+    """
     if health.level is Health.HEALTHY:
         return False
     if not health.findings:
@@ -177,7 +182,8 @@ def headline_since_ns(state: ClusterState, health: ClusterHealth) -> EpochNs | N
     """Return the start time of the fault that the headline describes.
 
     The time is taken from the open incident, so that the headline and the incident show the same duration. If no
-    incident has a matching fault, return `health.since_ns`. If `health.is_partial` is set, return None.
+    incident has a matching fault, return `health.since_ns`. Return None if no problem was found but the reports cover
+    only part of the cluster (`health.is_partial`).
     """
     if health.is_partial:
         return None  # the member may have held its role since long before monitoring started
@@ -232,7 +238,11 @@ def _writes_text(context: RuleContext, tolerance: int | None) -> str:
 
 
 def _may_be_ongoing(incident: Incident, context: RuleContext) -> bool:
-    """Return whether missing reports make it impossible to confirm that the incident has ended."""
+    """Return whether the incident may still be ongoing, even though no problem is currently detected.
+
+    True if the monitor lacks the reports needed to recheck one of the incident's open findings with a severity above
+    `NOTICE`.
+    """
     spans = (span for span in incident.spans if span.is_lasting and span.severity > Severity.NOTICE)
     return not all(RULES[span.cause].is_visible(context, span.node) for span in spans if span.cause in RULES)
 

@@ -65,9 +65,10 @@ def is_cacheable(state: ClusterState, evidence: Evidence) -> bool:
 
 
 def after_message(state: ClusterState, before: ObserverState, after: ObserverState) -> ClusterState:
-    """Mark cached results as outdated after a message changed an observer from `before` to `after`.
+    """Mark cached results as outdated after a message changed a server's state from `before` to `after`.
 
-    A routine change invalidates only the node statistics. Any other change invalidates the whole health evaluation.
+    A routine change, such as a new uptime or normal commit progress, invalidates only the node statistics. Any other
+    change invalidates the whole health evaluation.
     """
     if state.outdated is DirtyLevel.VERDICT:
         return state
@@ -94,10 +95,14 @@ def _connection_key(observer: ObserverState) -> tuple[object, ...]:
 
 
 def _is_routine_status(state: ClusterState, report: MemberReport) -> bool:
-    """Return whether the latest status is routine, and so leaves the cached evaluation valid.
+    """Return whether a member's latest status shows normal operation, so that health need not be re-evaluated.
 
-    In an idle cluster, a routine status repeats the previous one. In a cluster with writes, it differs only in that its
-    commit and applied indices have advanced.
+    In an idle cluster, the status must repeat the previous one, with the cluster's highest commit index and no
+    uncommitted or unapplied entries.
+
+    In a cluster with writes, only the commit and applied indices may differ. The member must also be keeping up: it has
+    applied entries beyond the commit indices in its earlier statuses, and has fewer than `MIN_BACKLOG` left to apply.
+    Finally, the cluster's highest commit index must have increased within `PAUSE_NS`.
     """
     *earlier, status = report.statuses
     highest = state.writes.highest
@@ -117,7 +122,12 @@ def _is_routine_status(state: ClusterState, report: MemberReport) -> bool:
 
 
 def is_valid(state: ClusterState) -> bool:
-    """Return whether the cached evaluation is still valid at `state.now_ns`."""
+    """Return whether the cached health evaluation can still be reused at `state.now_ns`.
+
+    It cannot if a change has invalidated it, a server's next status is overdue, or a member's report on contact with
+    its peers has just expired. Unless the cluster is idle, a write must also have been observed within the last status
+    period (plus `JITTER_NS`).
+    """
     if state.outdated is DirtyLevel.VERDICT:
         return False
 
@@ -136,7 +146,11 @@ def _have_contacts_just_expired(observer: ObserverState, now_ns: int) -> bool:
 
 
 def carry_forward(state: ClusterState) -> ClusterState:
-    """Reuse the cached evaluation, refreshing only the node statistics, evidence and idle time."""
+    """Return the state with its cached health evaluation reused instead of recomputed.
+
+    Only the details are refreshed: the node statistics, the reports cited as evidence, the displayed idle time, and the
+    time at which the leader last had a majority.
+    """
     health = state.health
     if health.writes is Writes.IDLE:
         text = idle_text(state)

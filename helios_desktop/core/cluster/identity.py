@@ -79,10 +79,11 @@ def check_cluster(
 
 
 def _by_cluster_id(result: IdentityCheck, observation: Observation) -> IdentityCheck:
-    """Set the observer's `other_cluster` if its cluster ID differs from that of the other active servers.
+    """Mark the reporting server as part of a different cluster if its cluster ID differs from the active servers' ID.
 
-    The cluster that responded first wins. Group size is not compared, because the monitor automatically connects to all
-    members of that first cluster.
+    The mark is `ObserverState.other_cluster`. The cluster that responded first is the one to monitor. The number of
+    servers in each cluster is not compared, because the monitor automatically connects to all members of that first
+    cluster.
     """
     state, before, parsed, _events = result
     cluster_ids = set()
@@ -139,7 +140,8 @@ def _by_members(result: IdentityCheck, observation: Observation, *, is_simulated
 def _our_lists(state: ClusterState) -> dict[str, frozenset[str]]:
     """Return the member lists of the current cluster's gateways, keyed by observer name.
 
-    Gateways that are down are included. Otherwise, a stray gateway could displace the cluster during an outage.
+    Gateways that are down are included. Otherwise, a gateway from another cluster could make the monitor switch to that
+    cluster during an outage.
     """
     member_lists = {}
     for name, observer in state.observers.items():

@@ -96,7 +96,7 @@ class NodeValue(Generic[T]):
     note: str = ""
 
     def is_off(self, context: NodeContext) -> bool:
-        """Return whether the user has unsubscribed from the value's topic."""
+        """Return whether the user has turned off updates for this value by unsubscribing from its message topic."""
         return self.topic is not None and off_since_ns(context.state, self.topic) is not None
 
     def text(self, context: NodeContext) -> str:
@@ -164,7 +164,7 @@ def _p99_latency_ms(context: NodeContext) -> float | None:
 
 
 def _uptime_ns(context: NodeContext) -> int | None:
-    """Return the last reported uptime plus the time since that report.
+    """Estimate the node's current uptime: the last reported uptime plus the time since that report.
 
     If the next report is overdue, no time is added. Return None if the uptime is unknown or the node is stopped. Also
     return None if its reports are stale, because it may no longer be running.

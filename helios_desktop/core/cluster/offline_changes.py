@@ -55,9 +55,10 @@ def last_seen_in(state: ClusterState) -> LastSeen | None:
 
 
 def first_tick(at_ns: EpochNs, seen: LastSeen) -> Observation:
-    """Return a tick at `at_ns` that carries `seen`, the result of `last_seen_in` for the previous run.
+    """Create the clock tick that starts a monitoring run and carries the previous run's summary.
 
-    Apply this tick first in a new run, so that the changes between the two runs become events.
+    `seen` is that summary, from `last_seen_in`. Apply this tick before any other observation, so that the changes
+    between the two runs become events.
     """
     return Observation(
         observer=MONITOR,
@@ -182,7 +183,12 @@ def _start_times(state: ClusterState) -> dict[str, int]:
 
 
 def _first_leader(seen: LastSeen, event: Event, new: LeaderChange) -> Event:
-    """Add the previous leader to a run's first leader event if an election happened between the runs."""
+    """Turn a monitoring run's first leader event into a leader change if an election happened since the previous run.
+
+    An election is inferred from a higher term or, if either term is unknown, from a different leader. The previous
+    run's leader then becomes the event's `old_leader`. An event that already has an earliest time (`after_ns`) is
+    returned unchanged.
+    """
     is_elected = seen.term < new.term if seen.term and new.term else seen.leader != new.new_leader
     if not is_elected or event.after_ns is not None:
         return event
@@ -198,20 +204,20 @@ def _resets(state: ClusterState, seen: LastSeen, observation: Observation) -> It
 
 
 def has_waited(state: ClusterState, observer: ObserverState) -> bool:
-    """Return whether `observer` has been reporting for a full status period.
+    """Return whether the monitor has waited long enough for other servers to contradict this server's report.
 
-    A single member may be partitioned and far behind, so callers wait this long before trusting its report. By then,
-    the other servers have had time to report too.
+    True once `observer` has been reporting on time for a full status period (the interval between status messages). A
+    single member may be partitioned and far behind, so callers wait this long before trusting its report.
     """
     steady_since_ns = observer.freshness.steady_ns or state.now_ns
     return state.now_ns - steady_since_ns >= observer.capabilities.status_period_ns
 
 
 def _member_list_source(state: ClusterState) -> ObserverState | None:
-    """Return an observer whose member list can be trusted.
+    """Return a server whose member list is current enough to compare with the previous run's list.
 
     A follower's list may be outdated, so it is used only after the leader has had time to report. Return None if no
-    observer qualifies yet, or if a server hides the member list.
+    server qualifies yet, or if a server hides the member list.
     """
     if state.members and not _hides_members(state):
         for observer in state.active_observers:

@@ -67,7 +67,7 @@ from helios_protocol.message_types import CHANGE_BODIES
 from helios_protocol.messages import MAX_MEMBERS, DecodedFrame, Malformed, PeerChange, ServerError
 
 MAX_OBSERVERS: Final = MAX_MEMBERS + 32
-"""Observer count at which closed observers, such as those of removed members, start to be evicted."""
+"""Number of tracked servers at which those with closed connections, such as removed members, start to be evicted."""
 _MAX_ERROR_LENGTH: Final = 1_000
 _REJECTED_WHILE_LIVE: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.REST_REFUSED})
 
@@ -172,7 +172,7 @@ def _update_observer(
     change: ConnectionChange | None,
     observation: Observation,
 ) -> _Update:
-    """Apply a parse result to its observer and update the observer's statistics."""
+    """Update a server's report, connection state and message statistics from a parsed observation."""
     after = apply_parse_result(before, parsed, observation)
     is_other_node = before.report.status is not None and after.node not in (None, before.node)
     if is_other_node and after.capabilities.has_topics:
@@ -199,7 +199,10 @@ def _find_spikes(update: _Update) -> tuple[_Update, list[Event]]:
 
 
 def _find_gaps(update: _Update) -> tuple[ClusterState, list[Event]]:
-    """Store the updated observer, and return the new state with any connection, gap and subscription events."""
+    """Store the server's updated state, and track gaps (periods in which its messages are missing).
+
+    Return the new cluster state with any connection, gap and subscription events.
+    """
     state, before, after, parsed, change, observation = update
     events = [] if change is None else _connection_events(state, before, change, observation)
     if after.is_late and not before.is_late and not state.is_removed(after):
@@ -308,9 +311,9 @@ def _remove_observer(state: ClusterState, change: ConnectionChange, observation:
 
 
 def _evict_observer_if_full(state: ClusterState, observer: str) -> ClusterState:
-    """Evict the oldest closed observer when the limit is reached.
+    """Make space for a new server if `MAX_OBSERVERS` are tracked, by evicting the one whose connection closed first.
 
-    Membership changes would otherwise add observers without bound.
+    Membership changes would otherwise add servers without bound.
     """
     if len(state.observers) < MAX_OBSERVERS or observer in state.observers:
         return state
@@ -322,9 +325,10 @@ def _evict_observer_if_full(state: ClusterState, observer: str) -> ClusterState:
 
 
 def _observer(state: ClusterState, name: str, announced_source: str) -> ObserverState:
-    """Get or create the named observer.
+    """Get or create the state of the named server.
 
-    If `announced_source` differs from the observer's current source, the observer's reader state is reset.
+    `announced_source` is the server type, such as Helios or etcd, named by the connection. If it is a known type that
+    differs from the stored one, the server's parser state is reset.
     """
     observer = state.observers.get(name)
     if announced_source in READERS:
@@ -343,7 +347,7 @@ def _observer(state: ClusterState, name: str, announced_source: str) -> Observer
 
 
 def _identify_members(state: ClusterState, report: MemberReport) -> ClusterState:
-    """Assign node IDs to observers that have never responded, by looking up their addresses in the member list."""
+    """Assign node IDs to servers that have never responded, by looking up their addresses in the member list."""
     nameless_observers = [
         observer
         for observer in state.observers.values()
@@ -431,7 +435,11 @@ def _connection_events(
 
 
 def _track_events(state: ClusterState, events: list[Event], observer_name: str, missing: str) -> ReducerResult:
-    """Remember events for deduplication, and update the observer's counts of inferred and confirmed changes."""
+    """Remember events for deduplication, and update the server's change counters.
+
+    `inferred` counts the changes that the monitor deduced from reports. `confirmed` counts the inferred changes that
+    the server later announced itself.
+    """
     state = remember_events(state, events, missing)
 
     inferred = 0
@@ -465,7 +473,7 @@ def _apply_missed_tick(state: ClusterState, last_ns: int, observation: Observati
 
 
 def _apply_tick(state: ClusterState, observation: Observation) -> ReducerResult:
-    """Apply a tick: update rates, detect timeouts and evaluate health."""
+    """Apply the once-per-second clock tick: update message rates, detect timeouts and evaluate health."""
     now_ns = observation.received_ns
     is_imported = state.logged_until_ns is not None and not state.observers  # imports have pauses between ticks
     suspension = None if is_imported else inferred_events.monitor_suspended(state, observation)

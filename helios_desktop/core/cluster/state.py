@@ -50,7 +50,7 @@ NOT_CONNECTED: Final = frozenset({Phase.IDLE, Phase.CLOSED})
 
 
 class TopicState(Struct, frozen=True, gc=False):
-    """State of an observer's subscription to one topic.
+    """State of the monitor's subscription to one message topic on one server.
 
     Attributes:
         requested: Whether the last `subscribe` included the topic. A client that never subscribed gets all topics.
@@ -129,7 +129,7 @@ class SenderClock(Struct, frozen=True, gc=False):
 
 
 class MessageCounters(Struct, frozen=True, gc=False):
-    """Data quality counters for one observer, cumulative over its session.
+    """Data quality counters for one server's messages, cumulative over the session.
 
     Attributes:
         by_type: Messages by type; the types beyond `MAX_MESSAGE_TYPES` are counted together as "other".
@@ -234,7 +234,7 @@ class Freshness(Struct, frozen=True, gc=False):
     is_stale: bool = True
     """True if the last status is older than `ObserverState.stale_after_ns`, or if this connection has had none."""
     is_silent: bool = False
-    """True from the server's `status_timeout` event until the matching `status_resumed` event."""
+    """Whether the server's statuses were reported missing (`status_timeout`), with no `status_resumed` event since."""
 
 
 class IntervalMean(Struct, frozen=True, gc=False):
@@ -244,8 +244,8 @@ class IntervalMean(Struct, frozen=True, gc=False):
     server that reports a sliding window, so no mean is computed until several updates have looked cumulative.
 
     Attributes:
-        fits: Counter of updates that looked cumulative. An update that cannot be cumulative sets it far below zero,
-            which suppresses `mean_ms` for about an hour.
+        fits: Confidence that the statistics are cumulative, as a count of updates that looked so. An update that cannot
+            be cumulative sets it far below zero, which suppresses `mean_ms` for about an hour.
         digits: Maximum number of decimal places seen in a reported average, used to estimate the rounding error.
         mean_ms: Mean latency over the last interval, or None if there were no RPCs, `fits` is too low, or the rounding
             error is too large.
@@ -287,7 +287,7 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     name: str
     source: str = HELIOS_SOURCE
-    """A key of `SOURCES`."""
+    """The server type, such as Helios or etcd, as a key of `SOURCES`."""
     capabilities: Capabilities = Capabilities()
     memory: object = None
     """Source-specific parser state, opaque to everything but the source's reader."""
@@ -307,7 +307,7 @@ class ObserverState(Struct, frozen=True, gc=False):
     """
     status_clock: SenderClock = SenderClock()
     metrics_clock: SenderClock = SenderClock()
-    """Sender clock for metrics. Separate from `status_clock`, since timestamps may differ by message type."""
+    """Transit delay estimate for metrics. Separate from `status_clock`, as timestamps may differ by message type."""
     resent_ns: EpochNs = 0
     """Arrival time of the last metrics message that the gateway marked as resent, or 0 if there was none.
 
@@ -342,7 +342,10 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def valid_ns(self) -> int:
-        """Maximum age at which a report is valid evidence: one status period plus 2 s."""
+        """Maximum age at which this server's report still counts as current when evaluating health.
+
+        The limit is the interval between status messages plus 2 s.
+        """
         return self.capabilities.status_period_ns + 2 * NS
 
     @property
@@ -389,7 +392,7 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def gone_ns(self) -> int:
-        """Upper bound on the time at which an unresponsive member went down, or 0 if unknown.
+        """Latest time at which an unresponsive member can have gone down, or 0 if unknown.
 
         This is when the connection failed or the next message was due, whichever came first. The property does not
         check whether the member is actually down.
@@ -527,7 +530,7 @@ class PendingKey(NamedTuple):
 
 
 class PendingEvent(Struct, frozen=True, gc=False):
-    """An event that another report of the same change may still complete.
+    """A recent event, kept so that a later report of the same change can be merged into it.
 
     Attributes:
         event: The event as it was last emitted.
@@ -558,10 +561,11 @@ class WriteHistory(Struct, frozen=True, gc=False):
     """Recent write activity of the cluster.
 
     Attributes:
-        highest: Highest `MemberStatus.progress` of any member, with the status that first reported it.
+        highest: Highest commit index or revision (`MemberStatus.progress`) of any member, with the status that first
+            reported it.
         advances: Recent increases in `highest`, oldest first. Stored as "rises" in checkpoints.
-        since_ns: Start of the period in which no write can have been missed. Moves forward whenever a status shows
-            writes whose time is unknown, as after a reconnect.
+        since_ns: Start of the period in which the monitor cannot have missed a write. Moves forward whenever a status
+            shows writes whose time is unknown, as after a reconnect.
         led_ns: Last time at which a leader was confirmed to have a majority.
         slowed_ns: Time at which writes first became slow, or 0. Reset after ten minutes without slow writes.
         slow_ns: Time at which writes were last slow, or 0. Reset together with `slowed_ns`.
@@ -683,10 +687,11 @@ class ClusterState(Struct, frozen=True, gc=False):
             suspended.
         logged_until_ns: End of the history imported from etcd logs. Only set in recordings from before 0.9.0.
         late_ns: Last time at which the monitor noticed that its own tick was overdue, or 0 if it never was.
-        last_sleep: Last period without ticks, if any. See `monitor_stalls.py`.
+        last_sleep: Last period in which the monitor was not running (no ticks), if any. See `monitor_stalls.py`.
         last_seen: Values from the previous run that have not yet been compared with a report.
         outdated: Scope of the recomputation needed at the next health evaluation.
-        withdrawn_outages: Unconfirmed outages recently retracted from `outages`. See `unconfirmed_outages.py`.
+        withdrawn_outages: Suspected outages recently removed from `outages` for lack of evidence, kept in case evidence
+            arrives later. See `unconfirmed_outages.py`.
         earlier_nodes: The previous run's `LastSeen.nodes_by_server`, used to identify servers that are offline.
         colour_slots: Colour assignments of current and recently removed members. Access them via `all_colour_slots`.
     """
@@ -763,9 +768,9 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def active_observers(self) -> list[ObserverState]:
-        """All observers except those of removed nodes and former addresses.
+        """The servers that still matter for monitoring: all except those of removed nodes and former addresses.
 
-        Only active observers are considered for gaps, warnings and alerts.
+        Only these servers are considered for gaps in the data, warnings and alerts.
         """
         return [observer for observer in self.observers.values() if self._is_active(observer)]
 
@@ -849,15 +854,15 @@ def assess(state: ClusterState, now_ns: EpochNs | None = None) -> ClusterHealth:
 
 
 def is_state_old(state: ClusterState, now_ns: EpochNs) -> bool:
-    """Return whether more than `STALE_AFTER_NS` has passed at `now_ns` since the last observation or tick.
+    """Return whether the cluster state is too old to be shown as current.
 
-    An old state must not be shown as current.
+    True if, at `now_ns`, more than `STALE_AFTER_NS` has passed since the last observation or clock tick.
     """
     return now_ns - state.now_ns > STALE_AFTER_NS
 
 
 def observers_by_node(observers: Iterable[ObserverState], *, connected_only: bool = False) -> dict[str, ObserverState]:
-    """Return the most current observer of each node.
+    """Return the observer (monitored server) with the most current data for each node.
 
     If a node has several observers, prefer one that is not stale, then the one with the latest role or report.
 

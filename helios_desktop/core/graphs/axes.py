@@ -142,11 +142,10 @@ class AxisRange(NamedTuple):
     has_zero: bool = False
 
     def position(self, values: Floats) -> Floats:
-        """Return the y coordinates at which to plot values. For heights from 0 to 1, use `shares`.
+        """Convert data values to the plot's y coordinates.
 
         A log scale returns `log10(value)`, after clamping the value to at least `low`. A linear scale returns
-        `value / (top - low)`. This normalization is needed for large values, because Qt draws nothing when the scale
-        factor is tiny.
+        `value / (top - low)`. Plotting huge values directly would need a tiny view scale, at which Qt draws nothing.
         """
         return np.log10(np.maximum(values, self.low)) if self.is_log else values / (self.top - self.low)
 

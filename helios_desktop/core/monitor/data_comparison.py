@@ -1,4 +1,4 @@
-"""Check that all members store the same data by comparing hashes, retrying until the result is reliable."""
+"""Check that all members store the same data by comparing hashes, with limited retries to confirm the result."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

@@ -24,7 +24,12 @@ status can arrive early.
 
 
 def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
-    """Return whether the writes in `advances` are frequent enough that every status should show progress."""
+    """Return whether clients write so often that every status should show new commits.
+
+    `advances` are the observed increases in the commit index or revision. The last three intervals between them,
+    excluding outages, must average at most `BUSY_GAP_NS` per write, scaled to the polling rate. No interval may exceed
+    both that limit and 1.6 status periods. False if there are fewer than three intervals.
+    """
     steps = _steps(evidence, advances)[-3:]
     gap_ns = evidence.scale_duration(BUSY_GAP_NS)
     late_ns = max(gap_ns, BUSY_GAP_NS * evidence.capabilities.status_period_ns // NS)
@@ -34,9 +39,10 @@ def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
 
 
 def was_busy_at(evidence: Evidence, at_ns: EpochNs) -> bool:
-    """Return whether the cluster was busy at `at_ns`.
+    """Return whether clients were still writing frequently at `at_ns`.
 
-    Writes must have been frequent, and the last write must be no more than three status periods before `at_ns`.
+    Writes must have been frequent enough to show in every status (`is_busy`), and the last write must be no more than
+    three status periods before `at_ns`.
     """
     advances = evidence.state.writes.advances
     return is_busy(evidence, advances) and at_ns - advances[-1].at_ns <= 3 * evidence.capabilities.status_period_ns
@@ -87,7 +93,7 @@ def is_commit_overdue(evidence: Evidence) -> bool:
 
 
 def have_commits_ended(evidence: Evidence) -> bool:
-    """Return whether a busy cluster has stopped committing.
+    """Return whether a cluster with frequent writes has gone unusually long without a commit.
 
     This does not necessarily indicate a fault, since the clients could have stopped writing.
     """

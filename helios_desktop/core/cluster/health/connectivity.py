@@ -27,7 +27,11 @@ class PeerLink(NamedTuple):
 
 
 def peer_links(state: ClusterState) -> list[PeerLink]:
-    """Return a sorted list of the links that valid reports show to be working or failing."""
+    """Return the pairs of members that are known to be in or out of contact with each other, sorted by ID.
+
+    A pair is out of contact if either member currently reports losing the other, or if one is the leader and the other
+    is partitioned. Otherwise, it is in contact if one hears from the other and both are reachable.
+    """
     evidence = Evidence(state)
     health = state.health
     members = health.members

@@ -64,10 +64,10 @@ def comparisons(state: ClusterState) -> dict[int, ComparedData]:
 
 
 def confirmed_difference(state: ClusterState) -> ComparedData | None:
-    """Return the latest confirmed hash mismatch, or None if there is none or it has been resolved.
+    """Return the latest comparison that confirmed diverged data, or None if there is no unresolved divergence.
 
-    A mismatch is resolved when a later comparison finds all hashes equal. That comparison must include a member from
-    each side of the mismatch.
+    A divergence is confirmed when the members' hashes differ in the same way twice in a row. It is resolved when a
+    later comparison finds all hashes equal. That comparison must include a member from each side of the divergence.
     """
     difference = None
     for comparison in comparisons(state).values():

@@ -126,8 +126,9 @@ def _lacks_writes(status: MemberStatus, highest: Sourced[int], state: ClusterSta
 def confirm_data_losses(state: ClusterState, evidence: Evidence) -> ClusterState:
     """Confirm or discard suspected data losses, based on the newer statuses in `evidence`.
 
-    A suspected loss is dropped if a newer status refutes it, and otherwise confirmed after more than one status period.
-    Every loss is dropped after `DATA_LOSS_NS`. Confirming a cluster-wide loss resets `state.writes`.
+    A suspected loss is dropped if a newer status shows that the term and the data are back at their earlier levels. It
+    is confirmed if newer statuses still fall short after more than one status polling interval. Every loss is dropped
+    after `DATA_LOSS_NS`. Confirming a cluster-wide loss resets the write history (`state.writes`).
     """
     records = []
     for record in state.data_losses:

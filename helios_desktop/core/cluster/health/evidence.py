@@ -1,4 +1,7 @@
-"""Select and query the member reports that are still valid. Current health is derived only from these reports."""
+"""Select and query the member reports that are recent enough to rely on.
+
+These are called valid reports. Current health is derived only from them.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import permutations
@@ -45,7 +48,7 @@ class PeerContact(Struct, frozen=True, gc=False):
 
 
 class Evidence:
-    """Read-only view of the member reports that are valid at `state.now_ns`.
+    """Read-only view of the member reports that are recent enough to rely on ("valid") at `state.now_ns`.
 
     All `node` arguments are node IDs, as in the keys of `ClusterState.members`.
 
@@ -56,9 +59,9 @@ class Evidence:
         capabilities: Capabilities of the least frequently polled server.
         has_peer_reports: Whether any server has reported its peers' reachability, or is expected to.
         duplicates: IDs claimed by more than one node.
-        observers: Observers by node ID, including those with stale reports.
+        observers: The monitor's server connections by node ID, including those with stale reports.
         valid_observers: Subset of `observers` whose last status or role is still current.
-        measured: Reports with a current measurement, by node ID. Their status may be stale.
+        measured: Reports with a current metrics sample, by node ID. Their status may be stale.
         voters: IDs of the voting members.
         quorum: Number of voters needed for a majority.
         is_half_enough: Whether these servers accept exactly half of the votes, such as 2 of 4, instead of a true
@@ -116,7 +119,7 @@ class Evidence:
 
     @property
     def last_leadership(self) -> LeadershipSpan | None:
-        """The most recent leadership span, which may have ended."""
+        """The most recent period in which one member was known to be leader. It may have ended."""
         return self.state.leaderships[-1] if self.state.leaderships else None
 
     # Members' own reports
@@ -153,7 +156,7 @@ class Evidence:
 
     @property
     def latest_report(self) -> Observation | None:
-        """The message with the newest valid status or role of any member."""
+        """The newest status or role message from the members whose reports are current, or None if there is none."""
         latest = max(self.valid_observers.values(), key=lambda observer: observer.report.reported_ns, default=None)
         return None if latest is None else latest.report.last_report
 
@@ -168,7 +171,7 @@ class Evidence:
         return report.status.value if self.now_ns - report.status.at_ns <= observer.valid_ns else None
 
     def measurements(self, node: str) -> tuple[Measurement, ...]:
-        """Return the member's recent measurements, oldest first, or an empty tuple if the latest is stale."""
+        """Return the member's recent metrics samples, oldest first, or an empty tuple if the latest is stale."""
         return self.measured[node].measurements if node in self.measured else ()
 
     def _is_measured(self, observer: ObserverState) -> bool:
@@ -205,7 +208,7 @@ class Evidence:
     # Reports about peers
 
     def missing_links(self, node: str) -> int:
-        """Return the number of peer links that were down in the member's last measurement, or 0 if unknown.
+        """Return how many peers the member was disconnected from in its last metrics sample, or 0 if unknown.
 
         Peers that have never started or were only just added are excluded.
         """
@@ -223,10 +226,10 @@ class Evidence:
         return [peer for peer, member in self.state.members.items() if peer != node and member.is_started]
 
     def is_cut_off(self, node: str) -> bool:
-        """Return whether the member's missing peer links show that it is partitioned.
+        """Return whether the member's metrics show that it is partitioned from its peers.
 
-        True if the member has lost every link, or more links than failed peers can account for. Only peers that have
-        stopped sending metrics can have failed.
+        True if the member is disconnected from every peer, or from more peers than could have failed. Only peers
+        without current metrics can have failed, so any further missing connection is to a running peer.
         """
         peers = self._started_peers(node)
         unmeasured_peers = sum(not self.measurements(peer) for peer in peers)
@@ -245,7 +248,10 @@ class Evidence:
         return self._contacts[node]
 
     def contact_report(self, observer: ObserverState) -> Sourced[Mapping[str, Contact]] | None:
-        """Return an observer's peer report, or None if it is stale or predates the node's current role."""
+        """Return a member's report on its contact with each peer, keyed by peer ID.
+
+        Return None if the report is missing, is stale or predates the member's current role.
+        """
         contacts = observer.report.contacts
         role = observer.report.role
         if contacts is None or role is None or contacts.at_ns < role.at_ns:
@@ -315,7 +321,8 @@ class Evidence:
         """Return whether the monitor is connected to the member's own server, or is trying to connect.
 
         A server's node ID is unknown until it responds. Members without a known server therefore count as monitored if
-        there are enough failing, unidentified servers to account for all of them.
+        there are at least as many failing, unidentified servers as there are such members, because each member could be
+        behind one of those servers.
         """
         nameless = sum(observer.node is None and observer.is_failing for observer in self.state.active_observers)
         return node in self.observers or nameless >= len(self.state.members) - len(self.observers)
@@ -330,8 +337,8 @@ class Evidence:
     def lacks_quorum_without(self, voters: int) -> bool:
         """Return whether the cluster would lack a quorum with the given number of voters unavailable.
 
-        `voters` is the total number of unavailable voters, including any that are already down. If `is_half_enough` is
-        set, one voter fewer than `quorum` suffices.
+        `voters` is the total number of unavailable voters, including any that are already down. If the servers commit
+        with exactly half of the votes (`is_half_enough`), one voter fewer than `quorum` suffices.
         """
         needed_voters = self.quorum - 1 if self.is_half_enough else self.quorum
         return len(self.voters) - voters < needed_voters
@@ -352,7 +359,8 @@ class Evidence:
 
         Args:
             node: The leader's ID.
-            within_ns: A lost peer still counts as in contact if it has been silent for at most this long.
+            within_ns: A peer that has stopped responding still counts as in contact if it has been silent for at most
+                this long.
 
         Returns:
             True if the leader has contact with a quorum. False if it has lost the quorum and has not been seen to
@@ -392,7 +400,7 @@ class Evidence:
     def leader_of(self, node: str) -> str | None:
         """Return the ID of the leader that a follower reports, falling back to the leader of its term.
 
-        Return None if there is no such leader, or if `node` is itself a leader or has no valid status.
+        Return None if there is no such leader, or if `node` is itself a leader or has no current status.
         """
         own_status = self.status(node)
         if own_status is None or own_status.role is Role.LEADER or own_status.has_leader is False:

@@ -97,7 +97,11 @@ def _is_deposed(claim: _Claim, leaderless: Collection[str], evidence: Evidence) 
 
 
 def _are_responses_overdue(claim: _Claim, followers: Collection[str], evidence: Evidence) -> bool:
-    """Return whether the leader should have had responses from a majority by now."""
+    """Return whether the leader should have had responses from a majority by now.
+
+    True if no commit was seen within `evidence.cut_off_ns`, although enough `followers` for a quorum (counting the
+    leader) have been running long enough to respond.
+    """
     advances = evidence.state.writes.advances
     if advances and evidence.now_ns - advances[-1].at_ns <= evidence.cut_off_ns:
         return False  # recent commits imply that a majority responds
@@ -139,12 +143,15 @@ def is_reported_stopped(observer: ObserverState) -> bool:
 
 
 def find_elections(state: ClusterState, since_ns: EpochNs) -> list[LeadershipSpan]:
-    """Return the leadership spans that started with an observed election after `since_ns`, oldest first."""
+    """Return the elections that the monitor observed after `since_ns`, oldest first.
+
+    Each election is represented by the period of leadership that it started.
+    """
     return [span for span in state.leaderships if span.elected_ns == span.since_ns > since_ns]
 
 
 def election_time_ns(state: ClusterState, span: LeadershipSpan) -> EpochNs | None:
-    """Return the election time for a span from `state.leaderships`.
+    """Return the time of the election that started `span`, a period of leadership from `state.leaderships`.
 
     Return None if the election was not observed, or was only detected at the end of a period without data.
     """
@@ -201,10 +208,11 @@ def _find_named_leader(evidence: Evidence) -> Leadership | None:
 
 
 def _has_contact(leader: str, follower: str, evidence: Evidence) -> bool:
-    """Return whether a follower has heard from its leader more recently than the monitor has.
+    """Return whether a follower's contact with the leader that it names suggests that the leader is still alive.
 
-    Followers keep reporting a dead leader until their election timeout, which can take many seconds. Returns True
-    without comparing times if the leader itself is reporting, or if the follower reports no contact times.
+    The follower must have heard from the leader more recently than the monitor has, because followers keep reporting a
+    dead leader until their election timeout, which can take many seconds. Returns True without comparing times if the
+    leader itself is reporting, or if the follower reports no contact times.
     """
     contact = evidence.contacts(follower).get(leader)
     observer = evidence.observers.get(leader)
@@ -290,7 +298,10 @@ def settled_since_ns(report: MemberReport) -> EpochNs:
 
 
 def is_steady_follower(observer: ObserverState, timeout_ns: int = NS) -> bool:
-    """Return whether the member has been a follower in the same term for an election timeout (`timeout_ns`).
+    """Return whether the member appears to be receiving a leader's heartbeats.
+
+    True if it has been a follower in the same term for an election timeout (`timeout_ns`). Without heartbeats, it would
+    have become a candidate.
 
     The observer must have reported a role or a term, which is true of all `Evidence.valid_observers`.
     """

@@ -22,15 +22,15 @@ from helios_protocol.timestamps import NS, EpochNs
 _PEERS_REPORT_NS: Final = 8 * NS
 """Maximum delay before peers report their contact with a member.
 
-With etcd, it takes 6 to 8 s to count a member's peer links.
+With etcd, it takes 6 to 8 s to count a member's working connections to its peers.
 """
 _CONTACT_AGE_NS: Final = 2 * NS
 """Maximum age of contact data when it is reported: one metrics polling interval."""
 _REPLACED_WITHIN: Final = 3
 """Time allowed for peers to notice and replace a failed leader.
 
-Expressed as a multiple of `ObserverState.valid_ns`, the time for which a report is valid evidence. A later election is
-treated as unrelated to the failure.
+Expressed as a multiple of `ObserverState.valid_ns`, the age up to which a member's report counts as current. A later
+election is treated as unrelated to the failure.
 """
 _NO_REPORT: Final = MemberReport()
 
@@ -40,7 +40,7 @@ class MemberFacts:
 
     Args:
         node: A key of `evidence.state.members`.
-        evidence: The valid reports.
+        evidence: The members' current reports.
         leadership: The cluster's current leader and term.
         silent: The member's observer if it is unresponsive according to `silent_servers`, otherwise None.
 
@@ -51,11 +51,11 @@ class MemberFacts:
         status: The member's current status, if any.
         role: The role in the member's current report.
         last_activity_ns: The time of the member's last observed activity, if any.
-        reporter: The peer whose report determines the member's reachability, or "".
+        reporter: The peer, normally the leader, whose report determines the member's reachability, or "".
         contact: The reporter's contact with the member.
         is_lost_by_reporter: Whether the member has stopped responding to the reporter.
         before: The member's health from the previous evaluation.
-        has_only_own_statuses: Whether the member has sent a status and no peer reports are available.
+        has_only_own_statuses: Whether the member has sent a status and no server reports on its peers.
     """
 
     def __init__(self, node: str, evidence: Evidence, leadership: Leadership, silent: ObserverState | None) -> None:
@@ -99,15 +99,19 @@ class MemberFacts:
 
     @property
     def seems_to_hang(self) -> bool:
-        """Whether this lost member is more likely hung (typically on disk I/O) than partitioned.
+        """Whether this unresponsive member is more likely hung (typically on disk I/O) than partitioned.
 
-        True if the servers support link metrics and no current metrics show a partition.
+        True if the servers provide metrics on their peer connections, and the member has no current metrics that show a
+        partition.
         """
         return self.evidence.capabilities.reports_measurements and not self.evidence.is_cut_off(self.node)
 
     @property
     def silence(self) -> Silence | None:
-        """Failure details if the member is unresponsive and no peer reports are available, otherwise None."""
+        """Details of the member's failure to respond to the monitor.
+
+        None unless the member is unresponsive and no server reports on its peers' reachability.
+        """
         if (server := self.silent) is None:
             return None
         error = server.error.value if server.error and server.answers_without_status else ""
@@ -182,7 +186,7 @@ class MemberFacts:
 
     @property
     def is_isolated_candidate(self) -> bool:
-        """Whether the member has remained a candidate while a majority had a leader."""
+        """Whether the member appears partitioned because it has remained a candidate while a majority had a leader."""
         if self.valid_observer is None or self.role is not Role.CANDIDATE:
             return False
 
@@ -196,7 +200,12 @@ class MemberFacts:
 
     @property
     def isolated_since_ns(self) -> int:
-        """Time at which the member became a candidate or stopped responding to `reporter`, whichever came first."""
+        """Estimated time at which an isolated candidate was cut off from the cluster.
+
+        This is when it became a candidate or stopped responding to `reporter` (normally the leader), whichever came
+        first. It is never more than `_PEERS_REPORT_NS` before the earliest possible end of the last write outage, if
+        that outage was confirmed.
+        """
         since_ns = _role_since_ns(self.report)
         if self.is_lost_by_reporter:
             since_ns = min(since_ns, self.contact_lost_ns)
@@ -217,7 +226,12 @@ class MemberFacts:
 
     @property
     def reaches_no_peer(self) -> bool:
-        """Whether the member has no leader and its own link or RPC data shows that it is partitioned."""
+        """Whether the member's own reports show that it is cut off from the cluster.
+
+        The member must have no leader. If the servers provide metrics on their peer connections, it must also be
+        disconnected from every peer, or from more peers than could have failed. With other servers, every peer that it
+        reports on (at least one) must have stopped answering its RPCs.
+        """
         evidence = self.evidence
         if not self.has_no_leader:
             return False
@@ -229,17 +243,17 @@ class MemberFacts:
 
     @property
     def contact_lost_ns(self) -> int:
-        """Time at which the member stopped responding to the reporting peer, or 0 if there is no peer report."""
+        """Time at which the member stopped responding to `reporter` (normally the leader), or 0 if unreported."""
         return 0 if self.contact is None else self.contact.observation.received_ns - self.contact.silent_ns
 
     @property
     def is_lost_by_all(self) -> bool:
-        """Whether the member responds to neither the reporting peer nor the monitor."""
+        """Whether the member responds to neither the monitor nor the peer that reports on it (normally the leader)."""
         return self.is_lost_by_reporter and self.valid_observer is None
 
     @property
     def last_seen_ns(self) -> int:
-        """Time at which the monitor or the reporting peer last heard from the member.
+        """Time at which the member was last heard from, by the monitor or by the peer that reports on it.
 
         The peer's report is not enough on its own, because a new leader only has data from its own term.
         """
@@ -249,9 +263,10 @@ class MemberFacts:
 
     @property
     def has_gateway_gone_first(self) -> bool:
-        """Whether the monitor lost the member's gateway long before the reporting peer lost the member.
+        """Whether the member's gateway went silent long before a peer reported losing contact with the member.
 
-        If so, the time at which the member itself failed is unknown.
+        The gateway is the server through which the monitor observes the member. If it went silent that early, the time
+        at which the member itself failed is unknown.
         """
         if self.observer is None or self.observer.capabilities.is_own_process:
             return False
@@ -259,7 +274,12 @@ class MemberFacts:
 
     @property
     def has_run_without_contact(self) -> bool:
-        """Whether the member has kept reporting without peer contact for longer than a slow link could explain."""
+        """Whether the member appears to be running but partitioned, rather than down or slow.
+
+        True if it has kept reporting to the monitor while `reporter` (normally the leader) has not heard from it for at
+        least `Evidence.cut_off_ns`, longer than a slow network could explain. False if the member has only just
+        recovered.
+        """
         evidence = self.evidence
         contact = self.contact
         observer = self.valid_observer
@@ -274,7 +294,7 @@ class MemberFacts:
 
     @property
     def responds_to_reporter(self) -> bool:
-        """Whether the member has recently responded to the reporting peer and appears stable.
+        """Whether the member appears stable and has recently responded to `reporter` (normally the leader).
 
         If the monitor has lost contact with the member, responses from before that loss are ignored.
         """
@@ -315,16 +335,20 @@ class MemberFacts:
 
     @property
     def is_reporter_leader(self) -> bool:
-        """Whether the reporting peer is the leader, which implies that a responding member is a follower."""
+        """Whether the peer that reports on this member's reachability is the leader.
+
+        If so, a response to that peer implies that this member is a follower.
+        """
         return self.reporter == self.leadership.leader
 
     # The member's own statuses, used when there are no peer reports
 
     @cached_property
     def can_use_own_statuses(self) -> bool:
-        """Whether the member's own statuses can be used to detect a partition.
+        """Whether the role, term and commit index that the member reports can be used to detect a partition.
 
-        A process that has just started or resumed gets a grace period.
+        This is a fallback for servers that do not report on their peers. A member that has just joined, started or
+        resumed gets a grace period.
         """
         if self.valid_observer is None or not self.has_only_own_statuses or self.evidence.is_joining(self.node):
             return False
@@ -346,7 +370,10 @@ class MemberFacts:
 
     @property
     def denies_leader(self) -> bool:
-        """Whether the member has reported no leader for an election timeout while a majority had one."""
+        """Whether the member appears to be cut off from the leader that the other members follow.
+
+        True if it has reported no leader for an election timeout while a majority had one.
+        """
         if not (self.has_no_leader and self.leaderless_since_ns):
             return False
         reported_ns = self.report.statuses[-1].after_ns
@@ -360,7 +387,11 @@ class MemberFacts:
 
     @property
     def misses_commits(self) -> bool:
-        """Whether the member's commit index is stalled behind entries that other members committed seconds ago."""
+        """Whether replication to the member has stalled although the cluster has a leader.
+
+        True if its commit index is unchanged over at least two statuses, and is more than one entry behind what the
+        cluster had committed over 2 s before the latest status.
+        """
         last = self.report.statuses[-1]
         # Some servers propagate a commit only with the next entry.
         due = (last.commit_index or math.inf) + 1
@@ -387,7 +418,10 @@ class MemberFacts:
 
     @property
     def has_missed_election(self) -> bool:
-        """Whether the member was running and still reporting its old term after a newer leader had reported."""
+        """Whether the member failed to learn of a new leader despite being up.
+
+        True if it was running and still reporting its old term more than 1 s after a leader emerged in a later term.
+        """
         reported_ns = self.report.reported_ns
         return reported_ns > self.later_leader_ns + NS and self.evidence.is_running(self.node, reported_ns - NS // 2)
 
@@ -396,8 +430,8 @@ class MemberFacts:
         """Whether the member's own status is enough to show that it follows the leader.
 
         A follower may receive heartbeats but be unable to respond, so confirmation from the leader is normally
-        required. No confirmation is needed if links always fail in both directions, as in etcd. Nor is it required from
-        a leader that does not report on its peers.
+        required. No confirmation is needed if connections between members always fail in both directions, as in etcd.
+        Nor is it required from a leader that does not report on its peers.
         """
         evidence = self.evidence
         leadership = self.leadership
@@ -443,9 +477,11 @@ class MemberFacts:
 
     @property
     def missing_link_report(self) -> Observation | None:
-        """Metrics report from a peer, showing that the link to this member is down.
+        """A peer's metrics message showing that its connection to this silent member is down, or None.
 
-        None unless this member is monitored and every peer with current metrics lacks a link to it.
+        Metrics show how many peer connections are down, but not which. Every member with current metrics must therefore
+        lack at least as many connections as there are started members without metrics. Always None if this member's own
+        server is unknown.
         """
         if self.observer is None:
             return None
@@ -479,7 +515,12 @@ class MemberFacts:
 
     @cached_property
     def is_replaced_leader(self) -> bool:
-        """Whether the member is a former leader that the monitor and its followers lost at the same time."""
+        """Whether the member appears to have failed while it was leader.
+
+        True if it recently stopped responding to the monitor and a peer has moved to a later term, so both lost it at
+        about the same time. False if later commits show that it kept running, or if the servers do not report on their
+        peers.
+        """
         observer = self.observer
         if observer is None or not (self.evidence.has_peer_reports and self.report.has_role(Role.LEADER)):
             return False
@@ -503,7 +544,10 @@ class MemberFacts:
 
     @property
     def _has_outlived_server(self) -> bool:
-        """Whether commits that required this member were observed after its server went silent."""
+        """Whether the member kept running after its server stopped responding to the monitor.
+
+        True if commits that required this member were observed after the server went silent.
+        """
         evidence = self.evidence
         term = self.report.latest_term
         due_ns = (self.last_activity_ns or 0) + evidence.capabilities.status_period_ns
@@ -557,14 +601,14 @@ def _reports_no_contacts(leader: ObserverState, evidence: Evidence) -> bool:
 
 
 def is_any_back(lost: Mapping[str, EpochNs], evidence: Evidence) -> bool:
-    """Return whether the latest write implies that at least one lost voter has recovered.
+    """Return whether the latest write implies that at least one lost (unreachable or partitioned) voter has recovered.
 
     The write must be later than all times in `lost`. Such a write needed a lost voter if the other voters are too few
-    for a quorum. It also needed one as leader if all other voters are followers in the write's term.
+    for a quorum. If all other voters are followers in the write's term, a lost voter must have been the leader.
 
     Args:
         lost: The time at which each member was last confirmed as lost, by member ID.
-        evidence: The valid reports.
+        evidence: The members' current reports.
     """
     voters = evidence.voters & lost.keys()
     advances = evidence.state.writes.advances
@@ -613,8 +657,8 @@ def refusing_majority(evidence: Evidence) -> list[str]:
 def _find_link_reporter(evidence: Evidence) -> str | None:
     """Return the ID of a member whose metrics confirm that the silent members are unreachable, or None.
 
-    Metrics show how many peer links are down, but not which. If N started members send no metrics, confirmation
-    requires every other member to report at least N missing links.
+    Metrics show how many peer connections are down, but not which. If N started members send no metrics, confirmation
+    requires every other member to report at least N missing connections.
     """
     measured = [node for node in evidence.observers if evidence.measurements(node)]
     absent = sum(member.is_started and node not in measured for node, member in evidence.state.members.items())

@@ -39,7 +39,8 @@ def with_change(state: ClusterState, change: MemberChange) -> ClusterState:
 def forget_old_changes(state: ClusterState) -> ClusterState:
     """Expire member changes older than `KEPT_CHANGES_NS`.
 
-    An unconfirmed removal (a "dropped" change) does not expire while its node is still a member.
+    A "dropped" change, which records that a node vanished from a member list without a quorum's agreement, does not
+    expire while its node is still a member.
     """
     changes = tuple(
         change
@@ -76,7 +77,7 @@ def after_peer_change(state: ClusterState, change: PeerChange, observation: Obse
 def after_member_list(
     state: ClusterState, before: ObserverState, after: ObserverState
 ) -> tuple[ClusterState, list[PeerChange]]:
-    """Update the known members from the member list of one observer.
+    """Update the known members from the member list that one server (an observer) reports.
 
     The leader's list replaces the known members. A follower's list can be out of date, so only the changes since its
     previous list are applied. In both cases, an addition or removal is reported only if this observer's own list

@@ -1,6 +1,7 @@
 """Detect stalls and suspends of the monitor itself to avoid false timeouts.
 
-Late ticks reveal a stall. Delays and timeouts measured during a stall are unreliable.
+The monitor's timer ticks once per second, so a late tick reveals a stall. Delays and timeouts measured during a stall
+are unreliable.
 """
 
 from typing import Final
@@ -11,18 +12,18 @@ from helios_desktop.core.cluster.state import MAX_SPANS, STALE_AFTER_NS, Cluster
 from helios_protocol.timestamps import NS, EpochNs
 
 _LATE_NS: Final = NS + NS // 8
-"""Interval between ticks above which the monitor counts as stalled.
+"""Interval between timer ticks above which the monitor counts as stalled.
 
 Ticks are normally one second apart. Stalls of less than 125 ms are harmless, because a member is never reported as slow
 for a delay that short.
 """
 _ASLEEP_NS: Final = 3 * NS
-"""Interval between ticks above which the monitor counts as having been suspended.
+"""Interval between the once-per-second timer ticks above which the monitor counts as having been suspended.
 
 In a longer gap, an etcd status could arrive and expire before any tick evaluated it.
 """
 _NAP_NS: Final = 30 * NS
-"""Longest pause between ticks for which data received during the pause is still treated as current.
+"""Longest pause between timer ticks for which data received during the pause is still treated as current.
 
 macOS App Nap delays timers by about 10 s, which looks like a short suspend. The limit is three times that delay.
 """
@@ -34,7 +35,7 @@ def track_stalls(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> Clus
     Args:
         state: The state before the observation.
         now_ns: When the observation was received.
-        is_tick: Whether the observation is a tick.
+        is_tick: Whether the observation is a tick of the monitor's one-second timer.
     """
     last_ns = state.now_ns
     state = replace(state, now_ns=now_ns)
@@ -55,7 +56,7 @@ def track_stalls(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> Clus
 
 
 def stall_warning(state: ClusterState) -> str:
-    """Return a warning that the monitor may be overloaded, or "" if no tick was late in the last 3 s."""
+    """Return a warning that the monitor may be overloaded, or "" if its timer has not run late in the last 3 s."""
     if state.now_ns - state.late_ns > _ASLEEP_NS:
         return ""
     return "The monitor itself is overloaded or was suspended, which may be the cause: check its machine."
@@ -64,7 +65,8 @@ def stall_warning(state: ClusterState) -> str:
 def has_slept(state: ClusterState, since_ns: EpochNs) -> bool:
     """Return whether the monitor resumed from a sleep at or after `since_ns`.
 
-    A sleep is a pause of more than 3 s between two ticks, as when the machine is suspended.
+    A sleep is a pause of more than 3 s between two ticks of the monitor's one-second timer, as when the machine is
+    suspended.
     """
     return state.last_sleep is not None and (state.last_sleep.until_ns or 0) >= since_ns
 
@@ -72,7 +74,7 @@ def has_slept(state: ClusterState, since_ns: EpochNs) -> bool:
 def awake_since_ns(state: ClusterState) -> EpochNs:
     """Return the time at which the monitor last woke from sleep, or 0 if it has never slept.
 
-    A sleep is not recorded until the next tick. Between waking and that tick, the current time is returned.
+    A sleep is not recorded until the next timer tick. Between waking and that tick, the current time is returned.
     """
     if state.last_tick is not None and state.now_ns - state.last_tick.received_ns > _ASLEEP_NS:
         return state.now_ns
@@ -80,10 +82,10 @@ def awake_since_ns(state: ClusterState) -> EpochNs:
 
 
 def fresh_since_ns(state: ClusterState) -> EpochNs:
-    """Return the cutoff time from which findings and statuses count as new.
+    """Return the cutoff time from which findings (detected problems) and member statuses count as new.
 
-    This is normally the time of the last tick, or 0 before the first. After a short suspend (up to 30 s), the cutoff
-    moves back to just after the start of the suspend. Data from the missed ticks then still counts as new.
+    This is normally the time of the last timer tick, or 0 before the first. After a short suspend (up to 30 s), the
+    cutoff moves back to just after the start of the suspend. Data from the missed ticks then still counts as new.
     """
     tick_ns = state.last_tick.received_ns if state.last_tick else 0
     sleep = state.last_sleep

@@ -27,7 +27,7 @@ def collect_nodes(
     """Return each member's statistics by ID, reusing unchanged objects.
 
     Args:
-        evidence: The valid reports.
+        evidence: The cluster state and the members' current reports.
         leader: The current leader. If None, lags and latencies are unknown.
         members: The health of each member, by ID. Used to discard the last known lag of lost members.
     """
@@ -82,8 +82,8 @@ def with_latest_stats(state: ClusterState) -> ClusterState:
 def _may_have_restarted(report: MemberReport, roles: Sequence[RoleSpan]) -> bool:
     """Return whether the member may have restarted since its last uptime report.
 
-    True if the member was lost at some point after that report. Also true if the monitor has since reconnected and the
-    next uptime report is overdue.
+    True if the member was lost (unreachable or partitioned) at some point after that report. Also true if the monitor
+    has since reconnected and the next uptime report is overdue.
     """
     uptime = report.uptime
     status = report.status

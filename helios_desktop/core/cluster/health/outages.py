@@ -53,7 +53,7 @@ class _OutageFacts:
     """Inputs to outage tracking for one evaluation.
 
     Attributes:
-        advances: Recently observed writes, oldest first.
+        advances: Recent advances (observed increases in the cluster's write progress), oldest first.
         previous_end_ns: End time of the last outage. 0 if no outage has occurred or the last one is ongoing.
         is_unconfirmed: Whether writes appear stopped, but unobserved members may still have a quorum.
         is_down: Whether the reporting members currently cannot write, even if only because of an election.
@@ -102,7 +102,10 @@ class _OutageFacts:
 
     @property
     def old_advances(self) -> list[WriteProgress]:
-        """Writes from before the election in `new_term`, or all writes if there was no election."""
+        """The advances (observed increases in write progress) that precede the election in `new_term`.
+
+        Contains all recent advances if there was no election.
+        """
         if self.new_term > 0:
             return [advance for advance in self.advances if advance.term < self.new_term]
         return list(self.advances)
@@ -146,7 +149,7 @@ class _OutageFacts:
 
     @property
     def has_leader_backlog(self) -> bool:
-        """Whether the leader has a backlog of committed but unapplied entries."""
+        """Whether the leader is behind in applying its log, by at least `MIN_BACKLOG` committed entries."""
         status = self.evidence.status(self.leadership.leader or "")
         return status is not None and status.unapplied >= MIN_BACKLOG
 
@@ -160,7 +163,7 @@ def update_outages(
     """Open, extend or close an outage, and return the new `ClusterState.outages`.
 
     Args:
-        evidence: The valid reports, and the state with the outages so far.
+        evidence: The members' current reports, and the cluster state with the outages so far.
         leadership: The cluster's current leader and term.
         verdict: The current write availability.
         is_elected: Whether an election has just ended, which implies an outage, however short.
@@ -236,7 +239,11 @@ def _is_open(outages: Sequence[Outage]) -> bool:
 
 
 def _with_retroactive_changes(facts: _OutageFacts) -> tuple[Outage, ...]:
-    """Return the recorded outages, corrected retroactively using the current reports."""
+    """Return the recorded outages, corrected for events that the monitor only learned of afterwards.
+
+    An open outage is closed if writes resumed during a gap in monitoring data. If no outage remains open, outages
+    inferred from member restarts are added.
+    """
     outages = facts.state.outages
     if _is_open(outages) and _has_ended_unseen(outages[-1], facts):
         outages = (*outages[:-1], replace(outages[-1], ended_ns=facts.no_data_until_ns))
@@ -333,9 +340,10 @@ def _begins_with_last_write(facts: _OutageFacts) -> bool:
 
 
 def _is_followed_by_pause(advance: WriteProgress, facts: _OutageFacts) -> bool:
-    """Return whether a status confirms that no write followed `advance`.
+    """Return whether a member's status confirms that writes paused after the write observed in `advance`.
 
-    Pushed role changes and statuses from lagging members do not count.
+    The member must have caught up with that write. Its status must be at least `min_pause_ns` newer than the write, or
+    merely no older if it reports having no leader. Pushed role changes do not count.
     """
     for status in filter(None, map(facts.evidence.status, facts.evidence.valid_observers)):
         wait_ns = 0 if status.has_leader is False else facts.min_pause_ns
@@ -345,7 +353,10 @@ def _is_followed_by_pause(advance: WriteProgress, facts: _OutageFacts) -> bool:
 
 
 def _is_begin_seen(facts: _OutageFacts) -> bool:
-    """Return whether the monitor would have detected the outage if it had started before `not_before_ns`."""
+    """Return whether the monitor observed the start of the outage, rather than finding it already under way.
+
+    True if the monitor would have detected an outage that started before `not_before_ns`, the assumed earliest start.
+    """
     evidence = facts.evidence
     # A monitor that has just connected cannot know whether writes were stalled already.
     is_warming_up = facts.now_ns - facts.history.since_ns < evidence.scale_duration(WARM_UP_NS)
@@ -366,7 +377,7 @@ def _has_late_write(outage: Outage, facts: _OutageFacts) -> bool:
 
 
 def _beginning_after(outage: Outage, advance: WriteProgress) -> Outage:
-    """Return the outage with its latest possible start moved to the time of `advance`."""
+    """Return the outage with its latest possible start moved to `advance`, a write seen after the assumed start."""
     until_ns = max(outage.lasted_until_ns, advance.at_ns)
     return replace(
         outage,
@@ -458,7 +469,7 @@ def _election_until_ns(since_ns: int, advance: WriteProgress, facts: _OutageFact
 
     This is for elections that were only noticed after they ended. A lack of commits is not enough, because the clients
     may have been idle. The time is therefore taken only from statuses that arrived just before the new term or that
-    show uncommitted entries.
+    show entries waiting to be committed.
     """
     evidence = facts.evidence
     statuses = [status for node in evidence.valid_observers for status in statuses_of(evidence, node)]
@@ -473,9 +484,11 @@ def _election_until_ns(since_ns: int, advance: WriteProgress, facts: _OutageFact
 
 
 def _is_cluster_wide_pause(advance: WriteProgress, facts: _OutageFacts) -> bool:
-    """Return whether the pause before `advance` was cluster-wide.
+    """Return whether the whole cluster, not just the observed members, paused before the write in `advance`.
 
-    A partitioned minority would instead show a large jump in progress when it catches up.
+    True if the voters that are neither reporting nor known to be lost are too few to form a quorum. Otherwise, the
+    write progress must have increased by at most one more than its largest earlier step, because a partitioned minority
+    would show a large jump when it catches up.
     """
     evidence = facts.evidence
     lost = {node for node, member in facts.state.health.members.items() if member.is_lost}
@@ -508,7 +521,12 @@ def _has_working_leader(outage: Outage, facts: _OutageFacts) -> bool:
 
 
 def _has_new_term_committed(outage: Outage, facts: _OutageFacts) -> bool:
-    """Return whether the write that revealed an election also confirms that the election is over."""
+    """Return whether a write in the current term shows that the election behind `outage` is over.
+
+    The recent writes must also include an earlier term, and the last write must not predate the outage's earliest
+    start. Applies only to elections noticed after they ended, so it is False once the outage has a confirmed minimum
+    duration.
+    """
     if outage.shortest_ns or not facts.advances:
         return False
     first = facts.advances[0]
@@ -517,9 +535,10 @@ def _has_new_term_committed(outage: Outage, facts: _OutageFacts) -> bool:
 
 
 def _has_stable_follower(outage: Outage, facts: _OutageFacts) -> bool:
-    """Return whether a member became a follower during the outage and has remained one for several timeouts.
+    """Return whether a stable follower implies that the cluster has a leader again.
 
-    This implies a leader, since the member would otherwise have become a candidate.
+    True if a member became a follower during the outage and has remained one for several election timeouts. Without a
+    leader, it would have become a candidate.
     """
     observers = facts.evidence.valid_observers.values()
     roles = (observer.report.role for observer in observers if is_steady_follower(observer, 3 * ELECTION_NS))

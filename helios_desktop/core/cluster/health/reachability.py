@@ -1,7 +1,7 @@
 """Determine each member's reachability. Single source of truth for which members participate.
 
-`reachability_cases.py` classifies members from the current reports alone. This module adds hysteresis: a lost member
-stays lost until there is evidence of recovery.
+`reachability_cases.py` classifies members from the current reports alone. This module adds hysteresis: a lost
+(unreachable or partitioned) member stays lost until there is evidence of recovery.
 """
 
 from msgspec.structs import replace
@@ -19,8 +19,8 @@ from helios_protocol.timestamps import NS
 def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, MemberHealth]:
     """Return each member's role and reachability by ID. Labels are added later from the findings.
 
-    Unlike `assess_member`, this keeps a member marked as lost until a report shows that it has recovered. The mark is
-    also cleared if the monitor has no way to see a recovery.
+    Unlike `assess_member`, this keeps a member marked as lost (unreachable or partitioned) until a report shows that it
+    has recovered. The mark is also cleared if the monitor has no way to see a recovery.
     """
     silent = silent_servers(evidence)
     current_health = {
@@ -42,7 +42,7 @@ def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, Memb
 
 
 def _keep_lost(member: MemberHealth, evidence: Evidence) -> MemberHealth:
-    """Preserve a member's lost state and failure time until there is evidence of recovery.
+    """Keep a member marked as lost (unreachable or partitioned), with its failure time, until it is seen to recover.
 
     The lost state is also cleared if the monitor has no way to see a recovery. That is the case if this member is not
     monitored or if no member is reporting.
@@ -92,7 +92,10 @@ def _checked_ns(member: MemberHealth) -> int:
 
 
 def _is_lost_from_start(node: str, evidence: Evidence) -> bool:
-    """Return whether the member joined before monitoring started and has never been seen reachable."""
+    """Return whether an unreachable or partitioned member may have failed before monitoring started.
+
+    True if the member joined before monitoring started and has never been seen reachable.
+    """
     state = evidence.state
     before = state.health.members.get(node)
     if before is not None and before.is_lost:

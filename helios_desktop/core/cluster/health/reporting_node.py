@@ -13,17 +13,18 @@ from helios_protocol.timestamps import NS
 def find_reporter(node: str, evidence: Evidence, leadership: Leadership) -> str:
     """Return the ID of the member whose report determines whether `node` is reachable, or "" if there is none.
 
-    If the cluster has a leader, only the leader qualifies. It must have a valid report and be receiving responses.
+    If the cluster has a leader, only the leader qualifies. Its report to the monitor must be current, and it must be
+    receiving responses from its peers.
 
     Without a leader, a peer that reports on `node` could itself be partitioned. The first matching rule applies:
 
-    - If `node` has a valid report, the peer qualifies only if it gets responses from other members and `node` does not.
-    - If `node` is already lost or is monitored directly, any peer qualifies.
-    - Otherwise, the peer qualifies only if its links failed independently (see `_has_independent_peer_failures`).
+    - If `node` is reporting too, the peer qualifies only if it gets responses from other members and `node` does not.
+    - If `node` is already marked as unreachable or partitioned, or is monitored directly, any peer qualifies.
+    - Otherwise, the peer qualifies only if its own peers failed independently (see `_has_independent_peer_failures`).
 
     Args:
         node: The ID of the member to check.
-        evidence: The valid reports.
+        evidence: The cluster state and the members' current reports.
         leadership: The cluster's current leader and term.
     """
     if leadership.leader in evidence.valid_observers:
@@ -45,9 +46,9 @@ def find_reporter(node: str, evidence: Evidence, leadership: Leadership) -> str:
 def _has_independent_peer_failures(reporter: str, evidence: Evidence) -> bool:
     """Return whether a member's peers failed independently, which suggests that the member is not partitioned.
 
-    True if the peers failed in different ways. For a leader, failures at different times also count. By contrast, a
-    partitioned member loses all peers at once and in the same way: even peers that used to refuse its connections go
-    silent.
+    True if the peers failed in different ways: requests to some hang, while requests to others are refused. For a
+    leader, failures at different times also count. By contrast, a partitioned member loses all peers at once and in the
+    same way: even peers that used to refuse its connections go silent.
     See the recordings `go-only-leader-watched` and `go-only-leader-watched-and-cut-off`.
     """
     precision_ns = evidence.capabilities.status_period_ns + NS  # a refusal only has its report's timestamp
@@ -65,7 +66,7 @@ def _has_independent_peer_failures(reporter: str, evidence: Evidence) -> bool:
 
 
 def _has_better_network(reporter: str, node: str, evidence: Evidence) -> bool:
-    """Return whether a broken link between `reporter` and `node` can be blamed on `node`.
+    """Return whether `node`, rather than `reporter`, is the partitioned member when the two cannot reach each other.
 
     True if requests between them hang and only `reporter` gets responses from other members. A refused connection
     counts as a response, because it shows that the network works.

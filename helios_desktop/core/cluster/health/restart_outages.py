@@ -99,9 +99,10 @@ def _before_restart(evidence: Evidence, restart: MemberChange) -> _Downtime | No
 
 
 def _has_start_ended_silence(evidence: Evidence, observer: ObserverState, silent_ns: int, started_ns: int) -> bool:
-    """Return whether a member's reports resumed soon after its process started.
+    """Return whether a gap in a member's reports can be attributed to its process being down.
 
-    If not, the gap in reports could be due to a network or login problem on the monitor's side.
+    True if the reports resumed soon after the process started at `started_ns`. Otherwise, the gap could be due to a
+    network or login problem on the monitor's side.
     """
     if (observer.connection.opened_ns or 0) - started_ns > _RECONNECT_NS:
         return False

@@ -12,14 +12,14 @@ from helios_desktop.core.model.member_report import Role
 from helios_protocol.timestamps import NS, EpochNs
 
 MAX_ROLE_SPANS: Final = 500
-"""Maximum number of spans per node, to limit the state's size."""
+"""Maximum number of `RoleSpan` entries in each node's role history, to limit the state's size."""
 MAX_REMOVED: Final = 32
 """Maximum number of removed nodes whose role history is kept, to limit the state's size."""
 _CONFIRMED_WITHIN_NS: Final = 15 * NS
 """Maximum time by which the start of a member's failure is backdated.
 
-When a member is confirmed as lost, the preceding period of unknown reachability is marked as lost too. The limit is
-needed because the member could have been working for part of a longer period.
+When a member is confirmed as lost (unreachable or partitioned), the preceding period of unknown reachability is marked
+as lost too. The limit is needed because the member could have been working for part of a longer period.
 """
 
 Spans = tuple[RoleSpan, ...]
@@ -28,7 +28,10 @@ Spans = tuple[RoleSpan, ...]
 def update_role_spans(
     spans: Mapping[str, Spans], health: ClusterHealth, nodes: Mapping[str, NodeState], now_ns: EpochNs
 ) -> Mapping[str, Spans]:
-    """Start a new span for each member that was removed, or whose role, term or reachability changed.
+    """Update each member's role history.
+
+    The history consists of spans: periods with the same role, term and reachability. A new span starts when any of
+    these changes, or when the member is removed.
 
     Args:
         spans: The existing spans by member ID, oldest first.
@@ -55,7 +58,12 @@ def update_role_spans(
 
 
 def _with_earlier_loss(spans: Spans, member: MemberHealth, now_ns: int) -> Spans:
-    """Backdate a newly confirmed loss by marking the member's preceding unknown spans as lost."""
+    """Backdate a member's newly confirmed failure in its role history, `spans`.
+
+    The trailing periods of unknown reachability are marked as unreachable or partitioned too, if they started no
+    earlier than the failure and within the last `_CONFIRMED_WITHIN_NS`. The oldest period in the history is never
+    changed.
+    """
     if not member.is_lost or member.since_ns is None or not spans or spans[-1].reachability in LOST:
         return spans
 
@@ -72,7 +80,10 @@ def _with_earlier_loss(spans: Spans, member: MemberHealth, now_ns: int) -> Spans
 
 
 def rename_role_spans(spans: Mapping[str, Spans], old: str, new: str) -> Mapping[str, Spans]:
-    """Return `spans` with the member `old` renamed to `new`. Earlier history stored under `new` is preserved."""
+    """Return the role histories in `spans` with the member `old` renamed to `new`.
+
+    Earlier history stored under `new` is preserved.
+    """
     if old not in spans:
         return spans
     earlier = (span for span in spans.get(new, ()) if span.since_ns < spans[old][0].since_ns)

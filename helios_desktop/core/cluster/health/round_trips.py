@@ -1,4 +1,4 @@
-"""Detect high latency and packet loss on the leader's links to its followers.
+"""Detect high latency and packet loss on the network links between the leader and its followers.
 
 Request counters are cumulative over the process lifetime, so only the delta between two reports reflects current
 conditions. Timings cover the last hundred requests (wire.md §3.5), so they cannot be combined with the counters.
@@ -16,7 +16,7 @@ from helios_desktop.core.model.observation import Observation
 from helios_protocol.timestamps import NS, EpochNs
 
 _SLOW_MS: Final = 250.0
-"""Round-trip time below which a link never counts as slow.
+"""Round-trip time below which the network link from the leader to a follower never counts as slow.
 
 It equals the threshold for a slow log sync, because each round trip includes a sync. 100 ms would be too low: healthy
 nodes of the Go implementation often exceeded it on a busy machine.
@@ -36,7 +36,7 @@ _HALF_OF_SAMPLES: Final = 50
 _MIN_SLOW: Final = 2  # a busy leader sends a hundred requests during a single stall
 _MAX_DELAY_NS: Final = 10 * NS  # heuristic: the delay with a 200 ms heartbeat and no writes
 _MIN_LOSSY: Final = 4
-"""Minimum number of lossy report intervals before a link counts as losing packets.
+"""Minimum number of lossy intervals between the leader's reports before packet loss to a follower is reported.
 
 An interval is lossy if it has both failed and successful requests. The minimum must exceed two, because a brief
 partition produces one lossy interval when it starts and another when it ends.
@@ -77,12 +77,12 @@ Links = Mapping[str, Sequence[Interval]]
 
 
 def find_intervals(evidence: Evidence, leader: str | None, members: Mapping[str, MemberHealth]) -> Links:
-    """Return the recent request statistics of the leader's links.
+    """Return statistics on the leader's requests to each follower, for each interval between its recent reports.
 
     Args:
-        evidence: The valid reports.
+        evidence: The cluster state and the members' current reports.
         leader: The current leader, if known.
-        members: The health of each member, by ID. Lost members are excluded.
+        members: The health of each member, by ID. Unreachable and partitioned members are excluded.
 
     Returns:
         The intervals by follower ID, oldest first. Empty without a leader that reports its requests.
@@ -109,7 +109,7 @@ def find_intervals(evidence: Evidence, leader: str | None, members: Mapping[str,
 def _absences_ns(evidence: Evidence, peer: str) -> Iterator[int]:
     """Yield the times at which the peer joined, restarted or resumed reporting.
 
-    Earlier requests may have failed because the peer was absent, so their failures are not attributed to the link.
+    Earlier requests may have failed because the peer was absent, so their failures are not attributed to the network.
     """
     yield from (change.at_ns for change in evidence.state.changes if change.node == peer)
     if peer in evidence.valid_observers:
@@ -132,7 +132,7 @@ def _interval(old: RequestCounts, new: RequestCounts, latest_report: Observation
 
 
 def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
-    """Return the link's current streak of slow intervals.
+    """Return the current streak of report intervals in which the leader's round trips to a follower were slow.
 
     The result is empty unless the streak has at least two intervals and lasts at least `MIN_DURATION_NS`.
 
@@ -144,10 +144,11 @@ def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
 
 
 def is_fast(intervals: Sequence[Interval], below_ms: float) -> bool:
-    """Return whether a link's typical round trip was below `below_ms` in the last two intervals.
+    """Return whether a follower is currently responding quickly to the leader.
 
-    False if `intervals` contain fewer than 50 responses. The server's median covers its last 100 requests, so it would
-    mostly reflect older traffic.
+    The typical round trip must have been below `below_ms` in the last two intervals. `intervals` must also contain at
+    least 50 responses: the server's median covers its last 100 requests, so it would otherwise mostly reflect older
+    traffic.
 
     Args:
         intervals: One follower's intervals, from `find_intervals`.
@@ -158,10 +159,11 @@ def is_fast(intervals: Sequence[Interval], below_ms: float) -> bool:
 
 
 def lossy_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
-    """Return the intervals with failed requests, or an empty sequence if the link is not losing packets.
+    """Return the report intervals that show ongoing packet loss between the leader and a follower.
 
-    Packet loss requires at least four intervals with both failures and responses. It counts as over once the link has
-    had no failures for `MIN_DURATION_NS`.
+    The result contains every interval with failed requests, or is empty if there is no ongoing loss. Packet loss
+    requires at least four intervals with both failures and responses. It counts as over once the link has had no
+    failures for `MIN_DURATION_NS`.
 
     Args:
         intervals: One follower's intervals, from `find_intervals`.

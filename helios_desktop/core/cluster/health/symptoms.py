@@ -35,7 +35,7 @@ STARVED_MS: Final = 125.0  # heuristic: in our runs, CPU-starved members respond
 
 
 def statuses_of(evidence: Evidence, node: str) -> Sequence[MemberStatus]:
-    """Return the member's recent statuses, oldest first, or an empty sequence if the latest is no longer valid."""
+    """Return the member's recent statuses, oldest first, or an empty sequence if the latest is stale."""
     return evidence.valid_observers[node].report.statuses if evidence.status(node) is not None else ()
 
 
@@ -125,7 +125,7 @@ def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
 
 
 def recent_measurements(evidence: Evidence, node: str) -> list[Measurement]:
-    """Return the member's recent measurements, oldest first, or an empty list if the latest is stale.
+    """Return the member's recent metrics samples, oldest first, or an empty list if the latest is stale.
 
     The list covers the last `REQUEST_TIMEOUT_NS + MEASUREMENT_VALID_NS` nanoseconds. This window grows proportionally
     if polling has been slowed down.
@@ -135,9 +135,10 @@ def recent_measurements(evidence: Evidence, node: str) -> list[Measurement]:
 
 
 def has_slow_syncs(evidence: Evidence, node: str) -> bool:
-    """Return whether the member's log syncs are persistently slow.
+    """Return whether the member is persistently slow to sync its log to disk.
 
-    The latest syncs must average at least `SLOW_SYNC_MS`. Their combined duration must also exceed `HICCUP_MS`.
+    The latest syncs must average at least `SLOW_SYNC_MS`. Their combined duration must also exceed `HICCUP_MS`, so that
+    a brief disk stall does not count.
     """
     synced = (measurement for measurement in reversed(recent_measurements(evidence, node)) if measurement.syncs)
     slow = takewhile(lambda measurement: (measurement.sync_ms or 0) >= SLOW_SYNC_MS, synced)
@@ -145,7 +146,11 @@ def has_slow_syncs(evidence: Evidence, node: str) -> bool:
 
 
 def has_write_backlog(evidence: Evidence, node: str) -> bool:
-    """Return whether the member has at least a second's worth of pending writes, and the backlog is not draining."""
+    """Return whether writes are queuing up on the member.
+
+    The latest metrics must show at least a second's worth of pending writes at the current apply rate, and at least
+    `MIN_BACKLOG`. The queue must not be draining: it may have shrunk by at most one write since the previous sample.
+    """
     pending = [measurement.pending for measurement in evidence.measurements(node)[-2:]]
     backlog = max(MIN_BACKLOG, _applied_per_s(statuses_of(evidence, node)[-3:]))
     return len(pending) == 2 and pending[1] >= max(backlog, pending[0] - 1)
@@ -171,7 +176,7 @@ def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
 
 
 def slow_wait_s(evidence: Evidence) -> float:
-    """Return the `waiting_s` threshold for slow writes, in seconds.
+    """Return the mean wait time (see `waiting_s`), in seconds, at which writes start to count as slow.
 
     The threshold is 0.5 s plus two baseline round trips between members. Even in a healthy cluster, a write sent to a
     follower takes those two round trips.
@@ -189,16 +194,20 @@ def slow_wait_s(evidence: Evidence) -> float:
 
 
 def measured_twice(evidence: Evidence, node: str, field: str) -> bool:
-    """Return whether the `Measurement` attribute named `field` is above 0 in the last two measurements of `node`."""
+    """Return whether a symptom, such as pending or failed writes, persists across two metrics samples.
+
+    True if the `Measurement` attribute named `field` is above 0 in both of the last two samples from `node`.
+    """
     measurements = evidence.measurements(node)[-2:]
     return len(measurements) == 2 and all(getattr(measurement, field) for measurement in measurements)
 
 
 def keeps_failing(evidence: Evidence, node: str) -> bool:
-    """Return whether the member's last two measurements show failed writes and a backlog that is not draining.
+    """Return whether writes submitted to the member are still failing.
 
-    Failures alone are not enough, because they can predate a recovery. In addition, etcd counts a cancelled write as
-    failed even if the client gave up immediately.
+    Its last two metrics samples must show failed writes and a backlog that is not draining. Failures alone are not
+    enough, because they can predate a recovery. In addition, etcd counts a cancelled write as failed even if the client
+    gave up immediately.
     """
     if not measured_twice(evidence, node, "failed"):
         return False
@@ -210,7 +219,7 @@ def keeps_failing(evidence: Evidence, node: str) -> bool:
 def stuck_since_ns(evidence: Evidence, node: str) -> int:
     """Return the time since which the member's commit index has been unchanged, according to the retained statuses.
 
-    If the member has no valid status, return 1 (just after the epoch) to mean "long ago". Callers would read 0 as
+    If the member has no current status, return 1 (just after the epoch) to mean "long ago". Callers would read 0 as
     "never".
     """
     statuses = statuses_of(evidence, node)

@@ -1,6 +1,6 @@
-"""Retract unconfirmed outages, and restore them if evidence arrives later.
+"""Withdraw suspected write outages that lack evidence, and restore them if evidence arrives later.
 
-When gateways go silent, the monitor suspects an outage even though the nodes behind them may be fine. Retracting the
+When gateways go silent, the monitor suspects an outage even though the nodes behind them may be fine. Withdrawing the
 outage only means that there is no evidence for it: the nodes could still have been frozen.
 """
 
@@ -26,13 +26,14 @@ Until then, the node may be helping to commit entries while it still appears unr
 def withdraw_unconfirmed_outages(
     state: ClusterState, evidence: Evidence, leadership: Leadership, verdict: WriteVerdict
 ) -> ClusterState:
-    """Move suspected outages without supporting evidence from `state.outages` to `state.withdrawn_outages`.
+    """Withdraw suspected write outages that have ended and may have been only gateway failures.
 
-    Only outages in open incidents are considered, because closed incidents are immutable.
+    Outages without supporting evidence move from `state.outages` to `state.withdrawn_outages`. Only outages in open
+    incidents are considered, because closed incidents are immutable.
 
     Args:
         state: The state with its outages already updated for this evaluation.
-        evidence: The valid reports.
+        evidence: The members' current reports.
         leadership: The cluster's current leader and term.
         verdict: The current write availability.
     """
@@ -56,9 +57,11 @@ def withdraw_unconfirmed_outages(
 
 
 def restore_withdrawn_outages(state: ClusterState) -> ClusterState:
-    """Restore withdrawn outages if a newly detected node restart provides evidence for them.
+    """Restore suspected write outages that were withdrawn for lack of evidence, if a node restart now supports them.
 
-    A restart may be detected late, because nodes can recover before their gateways do.
+    An outage in an open incident moves from `state.withdrawn_outages` back to `state.outages` if a node's process
+    started during the outage. The restart shows that the node itself was down, not just its gateway. It may be detected
+    late, because nodes can recover before their gateways do.
     """
     withdrawn = (outage for incident in state.open_incidents for outage in incident.withdrawn_outages)
     restored = [outage for outage in withdrawn if outage in state.withdrawn_outages and _has_restart(outage, state)]
@@ -88,7 +91,11 @@ def _has_same_leader(outage: Outage, evidence: Evidence, leadership: Leadership)
 
 
 def _has_committed_while_silent(outage: Outage, evidence: Evidence, verdict: WriteVerdict) -> bool:
-    """Return whether a commit ended the outage even though the same members are still unresponsive."""
+    """Return whether the cluster has committed although the members blamed for the outage are still unresponsive.
+
+    Their silence is then no evidence of a lost quorum. The outage must have ended at least `_RETURN_NS` ago, so that
+    the monitor has had time to reconnect to any member that recovered.
+    """
     is_same_silence = 0 < verdict.silent_ns <= outage.lasted_until_ns
     has_committed = any(advance.at_ns > outage.lasted_until_ns for advance in evidence.state.writes.advances)
     would_be_back = evidence.now_ns - (outage.ended_ns or 0) >= _RETURN_NS

@@ -1,4 +1,4 @@
-"""Detect unresponsive nodes when no peer reports are available.
+"""Detect unresponsive nodes in clusters whose members do not report on their peers' reachability.
 
 Silence is then the only symptom of a dead member. User-facing text must not claim that the node is down, because the
 failure could be limited to its gateway. A gateway that sends errors instead of statuses also counts as silent.
@@ -41,8 +41,8 @@ def silent_servers(evidence: Evidence) -> dict[str, ObserverState]:
 def due_for_retry(state: ClusterState) -> list[str]:
     """Return the names of unresponsive gateways that are due for another connection attempt.
 
-    Retries are due about once per status period while other gateways are reporting. Without a peer report from the
-    leader, this is the only way to detect recovery.
+    Retries are due about once per status period while other gateways are reporting. Unless the leader reports on its
+    peers' reachability, retrying is the only way to detect recovery.
     """
     if all(observer.freshness.is_stale for observer in state.active_observers):
         return []

@@ -60,12 +60,12 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
 
 
 def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None) -> WriteHistory:
-    """Return `history` with `led_ns` advanced to the leader's last confirmed contact with a majority.
+    """Record the time of the leader's last confirmed contact with a majority, as `led_ns` in the returned history.
 
     Args:
         history: The `ClusterState.writes` so far.
-        evidence: The valid reports.
-        leader: The leader's ID. If it is None or the leader has no valid status, `history` is returned unchanged.
+        evidence: The members' current reports.
+        leader: The leader's ID. If it is None or the leader has no current status, `history` is returned unchanged.
     """
     status = evidence.status(leader or "")
     contacts = evidence.contacts(leader or "")

@@ -86,7 +86,7 @@ class _WriteFacts:
 
     Attributes:
         quiet_ns: Time since the last observed write.
-        active: Reporting members that are neither lost nor leaderless.
+        active: Reporting members that are not unreachable, partitioned or leaderless.
         responding: Voters with a current status or metrics.
         claimants: Members that claim to be the leader.
     """
@@ -112,17 +112,16 @@ class _WriteFacts:
 
     @property
     def has_alarm(self) -> bool:
-        """Whether the latest status reports an alarm."""
+        """Whether the newest of all the members' statuses reports an alarm, such as a full database."""
         statuses = filter(None, map(self.evidence.status, self.evidence.valid_observers))
         latest = max(statuses, key=lambda status: status.at_ns, default=None)
         return latest is not None and bool(latest.alarms)
 
     @cached_property
     def failure_free_measurements(self) -> Mapping[str, Sequence[Measurement]]:
-        """Recent measurements by voter ID, provided that they show no failures.
+        """Recent metrics samples by voter ID, provided that there is no sign of failing writes.
 
-        Empty if any voter has failed writes, any member has no leader, or fewer than a quorum of voters have
-        measurements.
+        Empty if any voter has failed writes, any member has no leader, or fewer than a quorum of voters have samples.
         """
         evidence = self.evidence
         by_voter = {}
@@ -139,7 +138,7 @@ class _WriteFacts:
 
     @cached_property
     def slow_syncers(self) -> tuple[str, ...]:
-        """Voters with slow log syncs, or an empty tuple if a quorum can be formed without them.
+        """Voters whose slow log syncs delay every commit, or an empty tuple if a quorum can be formed without them.
 
         Progress is inferred from log sync metrics alone, because a slow disk also delays the voter's statuses.
         """
@@ -167,7 +166,11 @@ class _WriteFacts:
 
     @property
     def leader_is_stuck(self) -> bool:
-        """Whether the leader gets no responses, or commits nothing although a majority responds."""
+        """Whether the cluster has a leader that cannot commit.
+
+        True if the leader gets no responses, or if it commits none of its pending entries although a majority responds.
+        False while the cause could still be a slow disk (`is_too_early_to_tell`).
+        """
         evidence = self.evidence
         leader = self.leadership.leader or ""
         is_stuck = symptoms.is_stuck_leader(evidence, leader) and bool(evidence.can_commit(leader))
@@ -175,7 +178,7 @@ class _WriteFacts:
 
     @property
     def quorum_is_blocked(self) -> bool:
-        """Whether so many voters are blocked that the rest cannot form a quorum."""
+        """Whether so many voters are blocked (unable to apply writes) that the rest cannot form a quorum."""
         return self.evidence.lacks_quorum_without(len(self.blocked.keys() & self.evidence.voters))
 
     @property
@@ -189,7 +192,11 @@ class _WriteFacts:
 
     @cached_property
     def all_seen_are_blocked(self) -> bool:
-        """Whether every responding voter is blocked and no write has been observed recently."""
+        """Whether writes appear stopped in the part of the cluster that the monitor can see.
+
+        True if every responding voter is blocked (unable to apply writes) and no write has been observed recently.
+        False while the cause could still be a slow disk (`is_too_early_to_tell`).
+        """
         is_quiet = self.quiet_ns > self.evidence.scale_duration(symptoms.STOPPED_NS) and not self.is_too_early_to_tell
         return is_quiet and not self.wrote_just_now and bool(self.responding) and self.responding <= self.blocked.keys()
 
@@ -212,9 +219,9 @@ class _WriteFacts:
 
     @property
     def quorum_is_lost(self) -> bool:
-        """Whether so many voters are lost that the rest cannot form a quorum.
+        """Whether so many voters are unreachable or partitioned that the rest cannot form a quorum.
 
-        False if a leader has nevertheless been seen to commit without the lost voters.
+        False if a leader has nevertheless been seen to commit without those voters.
         """
         evidence = self.evidence
         lost = sum(self.members[node].is_lost for node in self.evidence.voters)
@@ -224,7 +231,7 @@ class _WriteFacts:
 
     @cached_property
     def silent_quorum_ns(self) -> int:
-        """Time at which the quorum was lost because members were unresponsive or blocked.
+        """Time at which the quorum was lost because members were unresponsive or unable to apply writes.
 
         0 if no voter is unresponsive, or if the remaining voters can still form a quorum.
         """
@@ -273,7 +280,7 @@ class _WriteFacts:
         """Whether writes have stalled since the last observed write.
 
         Requires an ongoing outage that started after that write. The stall must also be confirmed, either by recent
-        reports or by a blocked member that claims to be leader.
+        reports or by a member that claims to be leader but cannot apply writes.
         """
         evidence = self.evidence
         advances = self.history.advances
@@ -290,7 +297,10 @@ class _WriteFacts:
 
     @property
     def index_has_fallen(self) -> bool:
-        """Whether every member's revision or commit index has regressed since the last write."""
+        """Whether the cluster appears to have rolled back, so that earlier writes do not show that it still works.
+
+        True if every current status is newer than the last write, yet shows a lower, nonzero revision or commit index.
+        """
         highest = self.history.highest
         statuses = list(filter(None, map(self.evidence.status, self.evidence.valid_observers)))
         if highest is None or not statuses:
@@ -301,7 +311,11 @@ class _WriteFacts:
 
     @property
     def ended_with_leader(self) -> bool:
-        """Whether the leader's status is overdue, and all recent writes may predate its failure."""
+        """Whether writes may have ended when the leader stopped reporting.
+
+        True if the leader's status is overdue, and all recent writes may predate the time at which it was due. Those
+        writes then do not show that the cluster can still write.
+        """
         leader = self.leadership.leader or ""
         observer = self.evidence.observers.get(leader)
         if observer is None or observer.freshness.last_status_ns is None or leader in self.evidence.valid_observers:
@@ -312,7 +326,11 @@ class _WriteFacts:
 
     @property
     def leader_has_gone(self) -> bool:
-        """Whether the leader is now unknown, and all recent writes may have come from the previous leader."""
+        """Whether writes may have ended with the previous leader's tenure.
+
+        True if the leader is now unknown, and all recent writes may have come from the previous leader. Those writes
+        then do not show that the cluster can still write.
+        """
         last = self.evidence.last_leadership
         if last is None or self.leadership.leader is not None or self.quiet_ns > commits.MAX_GAP_NS:
             return False
@@ -347,7 +365,7 @@ class _WriteFacts:
 
     @property
     def sees_only_followers(self) -> bool:
-        """Whether a write was observed in the latest term, but only followers are reporting.
+        """Whether the monitor sees only followers, but a write in the latest term implies that they had a leader.
 
         Members still in an earlier term are ignored. Always False if followers name their leader in their statuses.
         """
@@ -364,10 +382,10 @@ class _WriteFacts:
 
     @cached_property
     def wrote_just_now(self) -> bool:
-        """Whether a write was observed in the last 2 s (longer if polling has been slowed down).
+        """Whether the last observed write is recent enough to show that the cluster can write now.
 
-        The window is extended by one status period while there is a working leader. Always False if a busy cluster has
-        stopped committing.
+        The limit is 2 s (longer if polling has been slowed down), plus one status period while there is a working
+        leader. Always False if a busy cluster has stopped committing.
         """
         period_ns = self.evidence.capabilities.status_period_ns if self.has_working_leader else 0
         return self.quiet_ns <= period_ns + self.evidence.scale_duration(2 * NS) and not self.has_paused
@@ -394,7 +412,11 @@ class _WriteFacts:
 
     @property
     def has_no_pending_writes(self) -> bool:
-        """Whether there are active members, and none of them is blocked or has pending writes."""
+        """Whether no writes are waiting, so that a lack of commits suggests idle clients rather than a stall.
+
+        Considers the reporting members that are not unreachable, partitioned or leaderless. There must be at least one,
+        and none may have pending writes or be unable to apply writes.
+        """
         evidence = self.evidence
         active = self.active
         has_just_connected = all(len(symptoms.statuses_of(evidence, node)) < 2 for node in active)
@@ -414,10 +436,11 @@ class _WriteFacts:
 
     @property
     def awaits_quorum(self) -> bool:
-        """Whether a probable outage is still open, and fewer than a quorum of voters are reporting.
+        """Whether the monitor is still waiting to see a quorum return after a probable write outage.
 
-        Checking for unresponsive members is not enough. A member that is still down stops counting as unresponsive
-        while the monitor reconnects, or when its address is removed.
+        True if the outage is still open, and fewer than a quorum of voters are reporting. Checking for unresponsive
+        members is not enough. A member that is still down stops counting as unresponsive while the monitor reconnects,
+        or when its address is removed.
         """
         evidence = self.evidence
         outages = evidence.state.outages
@@ -426,9 +449,11 @@ class _WriteFacts:
 
     @property
     def wrote_as_usual(self) -> bool:
-        """Whether the time since the last write is at most three times the usual pause between writes.
+        """Whether writes are still arriving at the usual rate.
 
-        The margin keeps the status from flapping between working and idle when writes are infrequent.
+        True if the time since the last write is at most three times the usual pause between writes. This limit is at
+        least `_MIN_IDLE_NS` (longer if polling has been slowed down), and is capped at `commits.MAX_GAP_NS`. The margin
+        keeps the status from flapping between working and idle when writes are infrequent.
         """
         return self.quiet_ns <= min(
             max(3 * self.usual_pause_ns, self.evidence.scale_duration(_MIN_IDLE_NS)), commits.MAX_GAP_NS
@@ -436,7 +461,11 @@ class _WriteFacts:
 
     @property
     def paused_unmeasured(self) -> bool:
-        """Whether regular writes stopped recently, and there are no metrics to show whether any are pending."""
+        """Whether a pause in writes could mean either a stall or idle clients, because metrics are missing.
+
+        True if regular writes stopped within the last `_SUSPICIOUS_NS`, and the servers support metrics, but no
+        participating member has current metrics to show whether writes are pending.
+        """
         evidence = self.evidence
         is_history_full = len(self.history.advances) == KEPT_ADVANCES
         was_regular = is_history_full and self.usual_pause_ns and self.quiet_ns <= _SUSPICIOUS_NS
@@ -516,7 +545,7 @@ def evaluate_writes(evidence: Evidence, leadership: Leadership, members: Mapping
     """Classify writes as working, slow, stopped, idle or unknown.
 
     Args:
-        evidence: The valid reports.
+        evidence: The cluster state and the members' current reports.
         leadership: The cluster's current leader and term.
         members: Each member's role and reachability, by ID.
     """
@@ -548,7 +577,7 @@ def _is_majority_late(evidence: Evidence, leader: str, members: Mapping[str, Mem
 
 
 def _find_troubled(evidence: Evidence, active: Sequence[str], blocked: Mapping[str, str]) -> tuple[str, ...]:
-    """Return the active voters whose metrics and statuses show that writes are delayed or failing."""
+    """Return the participating voters (`active`) whose metrics and statuses show delayed or failing writes."""
     unblocked = [node for node in active if node not in blocked]
     writers = unblocked or active
     are_all_slow = all(

@@ -28,7 +28,7 @@ TimeText = Callable[[EpochNs], str]
 
 
 def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns: EpochNs | None = None) -> list[Step]:
-    """Return the advice for the main fault of an incident, and the first step for each other cause.
+    """Return all troubleshooting steps for an incident's main fault, then the first step for each other cause.
 
     Commands are for a POSIX shell. A command is omitted if one of its arguments is unknown or not safe for a shell.
 
@@ -93,7 +93,10 @@ def _fault_steps(
 
 
 def _for_all_members(advice: list[Step]) -> list[Step]:
-    """Append "Do the same for {others}." to the first step that names a single member or host."""
+    """Extend advice written for one member to the other affected members.
+
+    "Do the same for {others}." is appended to the explanation of the first step that names a single member or host.
+    """
     first = next((step for step in advice if "{node}" in step.what or "{host}" in step.what), None)
     addition = "Do the same for {others}."
     return [step._replace(why=f"{step.why} {addition}".lstrip()) if step is first else step for step in advice]
@@ -196,7 +199,7 @@ def _journalctl_range(since_ns: int, over_ns: int | None) -> str:
 
 
 def quorum_steps(state: ClusterState) -> Iterator[Step]:
-    """Yield a step such as "Bringing back n2 or n3 restores the quorum".
+    """Yield a step that says which voters to bring back, such as "Bringing back n2 or n3 restores the quorum".
 
     Nothing is yielded if the cluster has a quorum, or if all lost voters are needed to restore it.
     """

@@ -1,6 +1,7 @@
-"""Derive per-member faults and their time ranges from an incident's spans.
+"""Work out an incident's faults: what went wrong on which member, and when.
 
-Faults are computed from the rules' findings and are never fed back into the rules.
+The input is the incident's spans, the periods during which a diagnosis rule reported a problem. Faults are never fed
+back into the rules.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -29,9 +30,10 @@ _FLICKER_S: Final = 1.5
 """Duration below which a cause counts as transient. Transient causes are dropped if there is a significant one."""
 _MEANINGFUL_S: Final = 10
 _MEANINGFUL_SHARE: Final = 0.2
-"""Minimum duration of a cause, as a fraction of the longest overlapping cause on the same member.
+"""Threshold for ignoring a briefly diagnosed cause that overlaps a much longer cause on the same member.
 
-A shorter cause is ignored, unless it lasts at least `_MEANINGFUL_S` or has `is_essential` set.
+A cause is ignored if its duration is below this fraction of the longest overlapping cause's duration, unless it lasts
+at least `_MEANINGFUL_S` or has `is_essential` set.
 """
 _AFTERMATH_NS: Final = 15 * NS
 """Maximum time by which an effect, such as stopped writes, may outlast its cause.
@@ -42,7 +44,10 @@ _ENDINGS: Final = (EndReason.EXPIRED, EndReason.REMOVED, EndReason.RESTARTED, En
 
 
 def runs(spans: Iterable[FindingSpan]) -> list[list[FindingSpan]]:
-    """Sort spans by start time, and split them into groups at gaps longer than `JOIN_NS`."""
+    """Group spans (periods during which a problem was reported) into separate occurrences, ordered by start time.
+
+    A new group starts after each gap longer than `JOIN_NS`.
+    """
     groups: list[list[FindingSpan]] = []
     end_ns = 0
     for span in sorted(spans, key=lambda span: span.since_ns):
@@ -68,7 +73,10 @@ def covered_ns(periods: Iterable[RangeNs]) -> int:
 
 
 class _Candidate:
-    """Candidate fault: consecutive spans with the same cause and member."""
+    """One occurrence of a problem, which may turn out to be a fault, a symptom of another fault, or noise.
+
+    It consists of consecutive spans (periods during which the problem was reported) with the same cause and member.
+    """
 
     def __init__(self, spans: Sequence[FindingSpan]) -> None:
         self.spans = spans
@@ -99,12 +107,12 @@ _candidate: Final = lru_cache(maxsize=2 * MAX_SPANS)(_Candidate)
 
 
 def find_faults(spans: Sequence[FindingSpan]) -> tuple[Fault, ...]:
-    """Combine the spans of an incident into faults, each of which is a cause together with its symptoms.
+    """Reduce the problems reported during an incident to faults, each a root cause together with its symptoms.
 
     A symptom (`Scope.EFFECT`), such as stopped writes, becomes a separate fault only if no cause explains it.
 
     Args:
-        spans: The spans of one incident: at least one, and all with a cause in `RULES`.
+        spans: The periods during which each problem was reported. At least one, and all with a cause in `RULES`.
 
     Returns:
         At least one fault, ordered by start time.
@@ -129,7 +137,7 @@ def find_faults(spans: Sequence[FindingSpan]) -> tuple[Fault, ...]:
 
 
 def with_observed_faults(incident: Incident) -> Incident:
-    """Return the incident with `faults` expanded to include the individual faults behind each pattern.
+    """Return the incident with `faults` expanded to include the individual faults behind each recurring pattern.
 
     For example, a crash loop is a pattern, and each of its restarts is an individual fault.
     """
@@ -183,7 +191,7 @@ def _significant_causes(causes: list[_Candidate]) -> list[_Candidate]:
 
 
 def _unexplained_effects(effects: Iterable[_Candidate], causes: list[_Candidate]) -> list[_Candidate]:
-    """Return the effects that are not explained by a cause or by a higher-priority effect."""
+    """Return the effects, such as stopped writes, that neither a cause nor a higher-priority effect explains."""
     without_planned_changes = [cause for cause in causes if cause.node or not cause.rule.is_planned]
     unexplained: list[_Candidate] = []
     for effect in sorted(effects, key=lambda effect: effect.rule.rank):
@@ -247,7 +255,7 @@ def _fault(root: _Candidate, symptoms: Iterable[_Candidate], past_losses: Iterab
 
 
 def _last_span(root: _Candidate, spans: Sequence[FindingSpan]) -> FindingSpan:
-    """Return the span that determines a fault's end time.
+    """Return the span (a period during which a problem was reported) that best shows when a fault ended.
 
     This is normally the span that ends last. A span derived from the member's uptime is preferred, because it shows
     when the member came back rather than when the monitor reconnected.

@@ -54,9 +54,10 @@ def with_writes(incident: Incident, tick: TickFindings) -> Incident:
 
 
 def with_leader(incident: Incident, tick: TickFindings) -> Incident:
-    """Return the incident with `votes`, `new_leader` and the clues about elections updated from the tick.
+    """Return the incident with its impact on quorum and leadership updated for this tick.
 
-    `votes` keeps the minimum number of available voters during the incident.
+    `votes` keeps the minimum number of available voters during the incident, `new_leader` records a leader change, and
+    elections are added to the incident's evidence (`clues`).
     """
     context = tick.context
     evidence = tick.context.evidence
@@ -72,10 +73,10 @@ def with_leader(incident: Incident, tick: TickFindings) -> Incident:
 
 
 def _add_clues(incident: Incident, new_clues: Iterable[Clue]) -> Incident:
-    """Add clues to an incident, up to the size limits.
+    """Add clues (pieces of evidence) to an incident, up to the size limits.
 
-    Only the clue with the highest `value` is kept for each kind and member. It inherits the timestamp of the clue it
-    replaces.
+    Only the clue with the highest priority (`value`) is kept for each kind and member. It inherits the timestamp of the
+    clue it replaces.
     """
     clues = {(clue.kind, clue.node): clue for clue in incident.clues}
     counts = Counter(clue.cause for clue in incident.clues)
@@ -115,7 +116,7 @@ def _elections(incident: Incident, context: RuleContext) -> Iterator[Clue]:
 
 
 def _kept_running(incident: Incident, context: RuleContext) -> Iterator[Clue]:
-    """Yield a clue for each member whose uptime shows that it did not restart during its fault."""
+    """Yield evidence that rules out a restart, for each member whose uptime covers the whole of its fault."""
     for fault in incident.faults:
         observer = context.evidence.valid_observers.get(fault.node)
         start = None if observer is None else observer.report.started_ns

@@ -149,12 +149,12 @@ def open_rows(state: ClusterState, now_ns: EpochNs) -> list[IncidentRow]:
 
 
 def final_rows(state: ClusterState) -> list[IncidentRow]:
-    """Return rows for the incidents that are still open in a run's final state."""
+    """Return rows for the incidents that were still open when monitoring stopped, given the final state."""
     return [incident_row(incident, _observed_ns(incident) or state.now_ns) for incident in state.open_incidents]
 
 
 def _observed_ns(incident: Incident) -> int | None:
-    """Return the time of the incident's last finding, or None if it was not stored (as in 0.2.0 recordings)."""
+    """Return when the incident's problems were last observed, or None if not stored (as in 0.2.0 recordings)."""
     return max((span.last_ns for span in incident.spans if span.held_s), default=None)
 
 

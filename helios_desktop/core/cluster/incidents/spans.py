@@ -1,4 +1,8 @@
-"""Convert per-tick findings into time spans, which can be extended and closed but are never revised."""
+"""Track how long each problem lasts, by converting the diagnosis rules' per-tick findings into spans.
+
+A span is a period during which a rule keeps reporting the same problem. While it is open, it can be extended and its
+measurement (`detail` and `value`) can be replaced. A closed span never changes.
+"""
 
 from collections.abc import Iterable, Iterator
 from typing import Final
@@ -14,9 +18,9 @@ from helios_desktop.core.model.incident import EndReason, FindingSpan
 from helios_protocol.timestamps import NS, EpochNs
 
 WHOLE_CLUSTER: Final = ""
-"""Value of `node` for spans that are not attributed to a specific member."""
+"""Value of `node` for problems that are not attributed to a specific member."""
 _MAX_TICK_NS: Final = 5 * NS
-"""Maximum time that one tick can add to a span's observed duration (`held_s`).
+"""Maximum time that one tick can add to a problem's observed duration (`FindingSpan.held_s`).
 
 When ticks are delayed, a problem might be seen on only two of them. The limit is above the alert threshold
 (`faults.FOR_S`), so such a problem still raises an alert.
@@ -36,7 +40,7 @@ _SEVERITIES: Final = {Health.CRITICAL: Severity.CRITICAL, Health.DEGRADED: Sever
 
 
 class TickFindings:
-    """Findings from one tick, converted into spans.
+    """The problems that the diagnosis rules found on one tick, as spans (periods that later ticks can extend).
 
     Args:
         context: The context passed to the rules.
@@ -58,10 +62,10 @@ class TickFindings:
                 self.findings.append((span, finding))
 
     def advance_span(self, span: FindingSpan) -> FindingSpan:
-        """Extend an existing span if its rule fired again on this tick, or close it otherwise.
+        """Extend a problem's time span if its rule reported it again on this tick, or close the span otherwise.
 
-        If the rule lacks the data to detect the fault, the span stays open, because the fault may still exist. A span
-        that is already closed is returned unchanged.
+        If the rule lacks the data to detect the fault, the fault may still exist, so the span stays open unless a new
+        diagnosis of the same member supersedes it. A span that is already closed is returned unchanged.
         """
         if not span.is_open:
             return span
@@ -73,7 +77,7 @@ class TickFindings:
         return self._close(span) if would_be_found or self._is_replaced(span) else span
 
     def _observed_ns(self, span: FindingSpan, max_ns: int) -> int:
-        """Return the time since the span's last finding, capped at `max_ns`."""
+        """Return the time since a rule last reported the problem, capped at `max_ns`."""
         gap_ns = max(0, self.now_ns - span.last_ns)
         return min(gap_ns, max_ns)
 
@@ -107,9 +111,10 @@ class TickFindings:
         return replace(span, is_end_seen=is_end_seen, ending=self._ending(span))
 
     def recent_spans(self) -> tuple[FindingSpan, ...]:
-        """Return the updated value for `ClusterState.recent_findings`.
+        """Return the recently reported problems, including this tick's, for `ClusterState.recent_findings`.
 
-        It holds the latest spans for each rule and member. Spans last seen more than 10 minutes ago are dropped.
+        Only the latest occurrences are kept for each rule and member. Problems last reported more than 10 minutes ago
+        are dropped.
         """
         recent = self.context.state.recent_findings
         latest = {(span.cause, span.node, span.is_past): span for span in recent}
@@ -173,7 +178,11 @@ class TickFindings:
         return None
 
     def _is_replaced(self, span: FindingSpan) -> bool:
-        """Return whether a new finding about the same member supersedes this span."""
+        """Return whether a diagnosis made on this tick supersedes the earlier diagnosis in `span`.
+
+        The new diagnosis must concern the same member and come from the same rule. A root cause (`Scope.CAUSE`) is also
+        superseded by any diagnosis in which that member is not participating in the cluster.
+        """
         is_cause = RULES[span.cause].scope is Scope.CAUSE
         member_spans = (other for other in self.spans.values() if other.node == span.node)
         return any(other.cause == span.cause or (is_cause and other.is_lost) for other in member_spans)
@@ -191,7 +200,7 @@ class TickFindings:
         return EndReason.RESTARTED if has_restarted and rule.scope is Scope.CAUSE else EndReason.RECOVERED
 
     def _is_begin_seen(self, finding: Finding, *, is_lost: bool) -> bool:
-        """Return whether the finding's start was observed, as opposed to possibly predating monitoring."""
+        """Return whether the monitor saw the problem start. If not, the problem may predate monitoring."""
         state = self.context.state
         rule = RULES[finding.cause]
         since_ns = finding.since_ns

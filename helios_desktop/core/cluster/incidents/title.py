@@ -51,7 +51,7 @@ def _recurrence_key(fault: Fault) -> tuple[str, str]:
 
 
 def parts_of(faults: Sequence[Fault]) -> list[Part]:
-    """Group faults into title parts, one per phrase.
+    """Group the faults that an incident's title can describe in a single phrase.
 
     Args:
         faults: Oldest first, all with a cause in `RULES`.
@@ -74,10 +74,10 @@ def parts_of(faults: Sequence[Fault]) -> list[Part]:
 
 
 def episodes_of(faults: Sequence[Fault]) -> list[list[Fault]]:
-    """Split an incident's faults into episodes. Both `faults` and the result are oldest first.
+    """Split an incident's faults into episodes, which are separated by brief recoveries.
 
     A fault opens a new episode if it starts more than a second after all earlier faults have ended. Consecutive
-    episodes with the same recurring faults are merged.
+    episodes with the same recurring faults are merged. Both `faults` and the result are oldest first.
     """
     periods: list[list[Fault]] = []
     for fault in faults:
@@ -114,7 +114,7 @@ def _is_rolling_restart(part: Part) -> bool:
 
 
 def _join_parts(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool = False) -> str:
-    """Join the phrases for the most important parts. The flags are passed to `phrase`."""
+    """Build a title with one phrase for each of the most important fault groups. The flags are passed to `phrase`."""
 
     def is_present_part(part: Part) -> bool:
         return is_present and part[0].until_ns is None

@@ -1,1 +1,1 @@
-"""Per-observer reducer stages: sanitization, gap detection, event inference and deduplication."""
+"""Processing of each monitored server's messages: sanitization, gap detection, event inference and deduplication."""

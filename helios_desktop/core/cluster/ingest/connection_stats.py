@@ -49,10 +49,10 @@ _UNSUBSCRIBED_NS: Final = 2 * STATUS_PERIOD_NS
 
 
 def apply_parse_result(before: ObserverState, parsed: ParseResult[Any], observation: Observation) -> ObserverState:
-    """Apply a parse result to an observer, updating its report, message counts and freshness.
+    """Update a monitored server's reported values, message counts and staleness from a parsed observation.
 
     Args:
-        before: The observer before the observation.
+        before: The server's state before the observation.
         parsed: The parse result from the source's reader.
         observation: The observation that was parsed.
     """
@@ -181,10 +181,10 @@ def _subscribe(traffic: Traffic, wanted_topics: frozenset[Topic], now_ns: int) -
 
 
 def close_connection(observer: ObserverState) -> ObserverState:
-    """Return the observer's state after a disconnect. Performs no I/O.
+    """Return a monitored server's state after its connection has closed. Performs no I/O.
 
-    The observer becomes stale, its subscriptions are unconfirmed, and `opened_ns`, `is_catching_up` and `raft_disabled`
-    are cleared. The report, the counts and the connection's phase are kept.
+    Its data is marked as stale and its subscriptions as unconfirmed, and `opened_ns`, `is_catching_up`, `rtt_ns` and
+    `raft_disabled` are cleared. The last reported values, the message counts and the connection's phase are kept.
     """
     topics = {topic: replace(old, is_confirmed=False) for topic, old in observer.traffic.topics.items()}
     return replace(
@@ -197,10 +197,10 @@ def close_connection(observer: ObserverState) -> ObserverState:
 
 
 def apply_tick(observer: ObserverState, now_ns: EpochNs) -> ObserverState:
-    """Update an observer's message rates, unsubscribe confirmations and staleness. Call this once per tick.
+    """Update a server's message rates, unsubscribe confirmations and staleness. Call this once per tick.
 
     Args:
-        observer: The observer to update. The same object is returned if nothing changed.
+        observer: The monitored server's state. The same object is returned if nothing changed.
         now_ns: The time of the tick.
     """
     traffic = _update_rates(observer.traffic, now_ns)
@@ -250,7 +250,7 @@ def _update_rates(traffic: Traffic, now_ns: int) -> Traffic:
 
 
 def gap_event(gap: Gap, node: str, observation: Observation) -> Event:
-    """Return the `gap` event for a gap that has ended.
+    """Return the `gap` event that records a period of missing data, once that period has ended.
 
     Args:
         gap: The gap, which becomes the body of the event.
@@ -270,7 +270,10 @@ def gap_event(gap: Gap, node: str, observation: Observation) -> Event:
 
 
 def slow_link_event(observer: ObserverState, node: str, observation: Observation) -> Event:
-    """Create the `connection_slow` event for an observer whose link has become slow. `node` is "" if unknown."""
+    """Create the `connection_slow` event, which reports that the monitor's link to a server has become slow.
+
+    `node` is the node that the server reports on, or "" if unknown.
+    """
     detail = observer.connection.detail or f"the link is slow, and a ping took {age_text(observer.traffic.rtt_ns or 0)}"
     body = ConnectionEvent(phase=Phase.LIVE, cause=Cause.SLOW_LINK, detail=detail, attempt=0, retry_at_ns=None)
     return Event(
@@ -299,7 +302,7 @@ def add_gap(gaps: Gaps, gap: Gap) -> Gaps:
 def end_gap(
     gaps: Gaps, now_ns: EpochNs, observer: str, cause: str, topic: Topic | None = None, *, lost: int | None = None
 ) -> tuple[Gaps, Gap | None]:
-    """End the open gap with this observer, cause and topic.
+    """End the ongoing gap (a period of missing data) with this observer, cause and topic.
 
     Args:
         gaps: All gaps, oldest first.
@@ -365,7 +368,7 @@ def gaps_after(
     parsed: ParseResult[Any],
     observation: Observation,
 ) -> tuple[Gaps, list[Gap]]:
-    """Open and close gaps in response to a connection change or lost messages.
+    """Record the start or end of gaps (periods of missing data) after a connection change or lost messages.
 
     Args:
         state: The state with the existing gaps.
@@ -400,7 +403,7 @@ def gaps_after(
 def _gaps_after_phase_change(
     state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation
 ) -> tuple[Gaps, Gap | None]:
-    """Open a gap when a connection drops or fails, and close the gap once the connection is live again."""
+    """Open a data gap when a connection drops or fails, and close the gap once the connection is live again."""
     gaps = state.gaps
     now_ns = observation.received_ns
     if after.connection.phase in RECEIVING:

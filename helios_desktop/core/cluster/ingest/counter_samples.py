@@ -35,11 +35,11 @@ def is_rate_interval(observer: ObserverState, passed_ns: int) -> bool:
 def sample_reported(
     before: ObserverState, after: ObserverState, frame: DecodedFrame | None, now_ns: EpochNs
 ) -> ObserverState:
-    """Return `after` with updated sender clocks, commit index sample and latency means.
+    """Return `after` with new samples for computing the server's commit rate, mean latencies and message delay.
 
     Args:
-        before: The observer before the observation.
-        after: The observer with the new report. Only the parts that the observation replaced are sampled.
+        before: The monitored server's state before the observation.
+        after: Its state with the newly reported values. Only the parts that the observation replaced are sampled.
         frame: The decoded message, if any.
         now_ns: When the observation was received.
     """

@@ -1,4 +1,4 @@
-"""Deduplicate changes that are reported by both a pushed message and a status.
+"""Deduplicate changes that are reported twice: in a pushed notification and in a periodic status.
 
 The second report is merged into the first event instead of creating a new one. The merged event replaces the original
 in the event log and the journal, and refers to it through `Event.completes`.
@@ -55,11 +55,11 @@ def fill_push(state: ClusterState, observer: ObserverState, body: Body) -> tuple
 
 
 def merge_duplicate(state: ClusterState, pushed: Event) -> Event:
-    """Merge a pushed event with the pending event for the same change.
+    """Merge an event that a server pushed with an earlier report of the same change, so the change is listed once.
 
     Returns:
-        The merged event, which keeps the earlier event's time and refers to it in `completes`. If there is no match
-        within `SAME_CHANGE_WITHIN_NS`, `pushed` is returned unchanged.
+        The merged event, which keeps the earlier event's time and refers to it in `completes`. If there is no match in
+        `state.pending_events` within `SAME_CHANGE_WITHIN_NS`, `pushed` is returned unchanged.
     """
     key = _key(pushed) if state.pending_events else None
     pending = None if key is None else state.pending_events.get(key)
@@ -91,7 +91,7 @@ def complete_pushes(state: ClusterState, after: ObserverState, observation: Obse
 
     Args:
         state: The state whose `pending_events` are checked. It is not changed.
-        after: The observer after the status was applied.
+        after: The gateway's state after the status was applied.
         observation: The status message, which is added to each event's evidence.
 
     Returns:
@@ -128,13 +128,14 @@ def complete_pushes(state: ClusterState, after: ObserverState, observation: Obse
 
 
 def remember_events(state: ClusterState, events: list[Event], missing: str) -> ClusterState:
-    """Return the state with `pending_events` updated, so that later reports can be matched to these events.
+    """Remember events in `pending_events`, so that a later report of the same change can be merged into them.
 
-    An event is tracked if a second report of the same change might follow. This applies to inferred changes, incomplete
-    pushed changes and all peer changes. The oldest entries are evicted when the size limits are exceeded.
+    An event is tracked if a second report might follow. This applies to changes that the monitor inferred, pushed
+    changes with a missing field, and all membership changes. The oldest entries are evicted when the size limits are
+    exceeded.
 
     Args:
-        state: The state after an observation.
+        state: The state after an observation. It is not modified; the updated state is returned.
         events: All events of that observation.
         missing: The field missing from the pushed event, as returned by `fill_push`, or "".
     """
@@ -175,7 +176,7 @@ def _key(event: Event) -> PendingKey | None:
 
 
 def _is_same_change(earlier: Event, event: Event) -> bool:
-    """Return whether two events with the same key report the same change."""
+    """Return whether two similar events (with equal `_key`) report one change rather than two separate changes."""
     old = earlier.body
     new = event.body
     if earlier.is_derived is event.is_derived:

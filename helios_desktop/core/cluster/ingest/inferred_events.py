@@ -1,4 +1,4 @@
-"""Infer events that no server reported, from ticks and from changes in a member's report.
+"""Infer events that no server announced, from the passage of time and from changes in the values a member reports.
 
 An inferred event lists its source observations as evidence. Its exact time is unknown: the change happened after the
 last observation of the old state, and before the first observation of the new state.
@@ -26,7 +26,7 @@ Ticks normally arrive every second, and high load alone does not delay them this
 
 
 def inferred(event_type: str, node: str, body: Fact, observation: Observation, before: Observation | None) -> Event:
-    """Create an inferred event that happened between two observations.
+    """Create an event for a change that no server announced, but that happened between two observations.
 
     Args:
         event_type: The `Event.type`, such as "leader_change".
@@ -88,13 +88,13 @@ def clock_changed(observation: Observation) -> Event | None:
 
 
 def status_timeout(observer: ObserverState, observation: Observation) -> Event | None:
-    """Return a `status_timeout` event for an observer that has become stale at the tick `observation`.
+    """Return a `status_timeout` event for a server that has stopped sending statuses, as of the tick `observation`.
 
     This function does not check whether the timeout was already reported.
 
     Returns:
-        The event, or None if the observer is not stale or its node is unknown. Also None if the silence is expected:
-        the node is reported as stopped, or the Status topic is off or was only just turned on.
+        The event, or None if the server's data is not stale or its node is unknown. Also None if no status is expected
+        because the node is reported as stopped, or the Status topic is off or was only just turned on.
     """
     now_ns = observation.received_ns
     subscription = observer.traffic.topics[Topic.STATUS]
@@ -116,10 +116,10 @@ def status_timeout(observer: ObserverState, observation: Observation) -> Event |
 def from_report(
     state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation, *, is_push: bool
 ) -> list[Event]:
-    """Infer events from a change in an observer's report.
+    """Infer events, such as a role change or restart, by comparing a server's old and new reports about its node.
 
-    Only the observer's own reports are compared, since two nodes may share an ID. A change that another observer of the
-    node has already reported is skipped.
+    Only reports from the same observer (monitored server) are compared, since two nodes may share an ID. A change that
+    another observer of the node has already reported is skipped.
 
     Args:
         state: The cluster's state, in which other observers of the same node are looked up.
@@ -156,7 +156,7 @@ def from_report(
 
 
 def _status_resumed(node: str, observers: Sequence[ObserverState], observation: Observation) -> Iterator[Event]:
-    """Yield a `status_resumed` event if any of the node's observers had timed out."""
+    """Yield a `status_resumed` event if statuses had timed out on any of the servers that report on the node."""
     for observer in observers:
         if observer.freshness.is_silent and observer.node == node:
             last_status = None if observer.report.status is None else observer.report.status.observation

@@ -17,10 +17,10 @@ from helios_protocol.timestamps import EpochNs
 _REQUIRED_FITS: Final = 3
 """Number of consecutive updates that must look cumulative before interval means are derived from them."""
 _MISMATCH_PENALTY: Final = -720
-"""Value to which the `IntervalMean.fits` counter is reset when an update cannot be cumulative.
+"""Penalty that suspends interval means for about an hour after an update that cannot be cumulative.
 
-Statistics over a sliding window often look cumulative for a while. Each consistent update adds one to the counter, so
-this negative value delays reaching `_REQUIRED_FITS` by about an hour.
+Statistics over a sliding window often look cumulative for a while. The `IntervalMean.fits` counter is therefore reset
+to this value, and has to climb back to `_REQUIRED_FITS`, by one for each update that looks cumulative.
 """
 _MAX_DIGITS: Final = 12
 _MAX_ERROR: Final = 0.1

@@ -1,4 +1,4 @@
-"""Detect latency spikes relative to the baseline.
+"""Detect spikes in RPC latency by comparing each sample with the usual latency (the baseline).
 
 Uses the leader's median latency per follower if available, otherwise the average per RPC type. A spike may be harmless,
 and an average does not identify the slow follower, so spikes only produce events. They are not attributed to a member,
@@ -26,7 +26,7 @@ _BASELINE_FACTOR: Final = 10
 _MIN_MS: Final = 50.0
 _MIN_VALUES: Final = 3
 _HELD_NS: Final = 15 * NS
-"""Time without a new sample after which a single sample is accepted as the baseline.
+"""Time without a new sample after which a single sample is accepted as the usual latency (the baseline).
 
 A baseline normally needs `_MIN_VALUES` samples, but a server that only reports changes may never send that many.
 """
@@ -35,13 +35,16 @@ _ABSENT_NS: Final = 30 * NS
 _MAX_MS: Final = 1e12
 _KEPT_VALUES: Final = 60
 _MAX_INTERVAL_NS: Final = 60 * NS
-"""Maximum time that one sample can account for in the baseline, which is a time-weighted median.
+"""Maximum weight of one sample in the usual latency, which is a median weighted by the time each sample covers.
 
 During a longer gap between samples, the server might have been offline or a follower, so the sample does not represent
 all of that time.
 """
 _MAX_LEVELS: Final = 32
-"""Maximum number of baselines per observer, since an untrusted server could send unlimited peers or RPC types."""
+"""Maximum number of latency baselines (`latency_levels`) per server, one for each peer or RPC type.
+
+The limit is needed because an untrusted server could send any number of peers or RPC types.
+"""
 
 
 class _Measurement(NamedTuple):
@@ -52,14 +55,15 @@ class _Measurement(NamedTuple):
 
 
 def track_spikes(observer: ObserverState, observation: Observation) -> tuple[ObserverState, list[Event]]:
-    """Compare a new latency message with the baseline to detect spikes.
+    """Detect spikes by comparing a server's new latency message with its usual latency (the baseline).
 
     Args:
-        observer: The observer, with the message already applied to its report.
+        observer: The server's state, with the message already applied to its report.
         observation: The message.
 
     Returns:
-        The observer with new `latency_levels`, and an event for each spike that started, peaked or ended.
+        The server's state with updated baselines (`latency_levels`), and an event for each spike that started, peaked
+        or ended.
     """
     latency = observer.report.latency
     if latency is None or observer.connection.is_catching_up:
@@ -121,10 +125,13 @@ def _averages(observer: ObserverState) -> Iterator[_Measurement]:
 
 
 def end_unreported_spikes(observer: ObserverState, tick: Observation) -> tuple[ObserverState, list[Event]]:
-    """End an observer's latency spikes whose data has become stale.
+    """End the ongoing spikes whose latency a server no longer reports.
+
+    A spike ends if the Latency topic is off, the server's latency data is stale, or its messages have had no usable
+    sample for the spike's peer or RPC type for more than `_ABSENT_NS`.
 
     Returns:
-        The updated observer (the same object if nothing changed) and one event per ended spike.
+        The server's updated state (the same object if nothing changed) and one event per ended spike.
     """
     levels = dict(observer.latency_levels)
     events = []
@@ -145,7 +152,7 @@ def end_unreported_spikes(observer: ObserverState, tick: Observation) -> tuple[O
 def _next_level(
     level: LatencyBaseline, measurement: _Measurement, now_ns: int, node: str
 ) -> tuple[LatencyBaseline, LatencyRise | None]:
-    """Apply a latency sample to a baseline.
+    """Use a latency sample to start, continue or end a spike, or else add it to the baseline (`level`).
 
     Returns:
         The updated baseline, and the spike that the sample started, ended or raised to a new peak. The spike is None if
@@ -178,16 +185,20 @@ def _next_level(
 
 
 def _intervals_until(level: LatencyBaseline, now_ns: int) -> tuple[int, ...]:
-    """Return the interval before each baseline sample, followed by the time since the last sample.
+    """Return the intervals used to weight the samples in a latency baseline, each capped at `_MAX_INTERVAL_NS`.
 
-    If there is no sample yet, the final entry is one status period.
+    They are the interval before each sample, followed by the time since the last sample. If there is no sample yet, the
+    final entry is one status period.
     """
     passed_ns = max(1, now_ns - level.last_ns) if level.last_ns else STATUS_PERIOD_NS
     return *level.intervals_ns, min(passed_ns, _MAX_INTERVAL_NS)
 
 
 def _median_over_time(level: LatencyBaseline, intervals_ns: tuple[int, ...]) -> float:
-    """Return the time-weighted median of the baseline samples. `intervals_ns` comes from `_intervals_until`."""
+    """Return the usual latency in milliseconds: the median of the baseline samples, weighted by the time each covers.
+
+    `intervals_ns` comes from `_intervals_until`.
+    """
     # An interval mean covers the time before its message, whereas a reported average applies until the next message.
     durations_ns = intervals_ns[:-1] if level.has_totals else intervals_ns[1:]
     ranking = sorted(zip(level.usual_ms, durations_ns, strict=True))

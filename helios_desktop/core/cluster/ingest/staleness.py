@@ -17,7 +17,7 @@ from helios_protocol.timestamps import EpochNs
 from helios_protocol.topics import Topic
 
 _TABLE_VALID_NS: Final = STATUS_PERIOD_NS * 3 // 2
-"""Validity period of custom metrics from the Go gateway.
+"""Time after which the Go gateway's table of custom metrics becomes stale, unless it is sent again.
 
 That gateway repeats its metrics in each status, but omits the table when it is empty. Metrics that are not repeated in
 time must therefore expire.
@@ -32,7 +32,7 @@ class SentMetric(NamedTuple):
 
 
 def last_off_ns(state: ClusterState, topic: Topic | None) -> float:
-    """Return the end of the last period in which a topic was turned off.
+    """Return the end of the last period in which the user had turned a topic off (unsubscribed from it).
 
     Return `inf` if the topic is still off. Return `-inf` if it was never off or if `topic` is None.
     """

@@ -212,8 +212,8 @@ class StartRead:
     Attributes:
         number: Identifies the request in `ReadEnded` and `CancelRead`.
         call: The resource to get.
-        token: The bearer token, or "".
-        histogram: The name of a single metric to request, or None for the whole resource.
+        token: The bearer token, or "" to send no `Authorization` header.
+        histogram: The name of the histogram metric to fetch, or None to fetch the whole resource.
     """
 
     number: int
