@@ -200,6 +200,8 @@ class _Week(RuleBasedStateMachine):
             server.tokens.append(token)
         self.credentials = Credentials(USERNAME, PASSWORD, token)
         await self.connect()
+        # The old sockets close in the background, so the state still looks connected at this point.
+        await until(lambda: all(token in self.servers[gateway].sockets for gateway in self.gateways))
 
     @rule()
     @step
