@@ -193,7 +193,7 @@ SUBSCRIPTIONS: Final = {
 PERIODIC_TYPES: Final = frozenset(name for name, message in MESSAGE_TYPES.items() if message.is_periodic)
 PUBLISHABLE_TYPES: Final = tuple(name for name, message in MESSAGE_TYPES.items() if message.is_publishable)
 CHANGE_BODIES: Final[frozenset[type]] = frozenset(message.body for message in _MESSAGES if message.is_change)
-"""Body classes that report a change."""
+"""Body classes of the messages that announce a one-time change, such as a new role, peer or snapshot."""
 
 
 def type_of(body_class: type[Body]) -> str:

@@ -565,9 +565,11 @@ def _leader_events(
 def _is_leader_unconfirmed(state: ClusterState, old: LeadershipSpan, new: LeadershipSpan) -> bool:
     """Return whether the new leader is known only second-hand, from members that may have been partitioned.
 
-    True if the new leader does not itself report the leader role, and the latest outage is unconfirmed and lasted
-    beyond the old leader's election (if that was observed). The new leader could then have been elected long before
-    these members reported it.
+    Such a leader could have been elected long before these members reported it. All of the following must hold:
+
+    - The new leader does not itself report the leader role.
+    - The latest outage is not proved for the whole cluster.
+    - That outage lasted beyond the old leader's election, or that election was not observed.
     """
     observers = state.observers.values()
     is_claimed = any(observer.node == new.leader and observer.report.has_role(Role.LEADER) for observer in observers)

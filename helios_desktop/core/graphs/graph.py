@@ -482,7 +482,7 @@ class GraphRow:
     # --- Extremes -----------------------------------------------------------------------------------------------------
 
     def extreme(self) -> GraphReading | None:
-        """Return the worst value within `data.focus_s`, the incident or selected range.
+        """Return the worst value in the focused time range (an incident or the user's selection).
 
         The worst value is the maximum, or the minimum if `is_low_bad` is set. The result also includes the line's
         baseline.

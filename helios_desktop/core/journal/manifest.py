@@ -30,7 +30,7 @@ class MissingSpan(Struct, frozen=True):
     """A period that is partly or completely missing from a recording.
 
     Attributes:
-        reason: `BETWEEN_RUNS`, `DELETED`, or the reason of a `RecordingGap`. Show `reason_text` to the user.
+        reason: `BETWEEN_RUNS`, `DELETED`, or a `RecordingGap.reason`. For display, use `reason_text`.
         lost: The minimum number of missing observations, or 0 if unknown.
     """
 

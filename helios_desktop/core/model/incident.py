@@ -592,10 +592,10 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def severity(self) -> Severity:
-        """The highest severity of any fault or span so far.
+        """The highest severity that the incident has reached so far.
 
-        Planned work and informational notes are NOTICE and raise no alert. An outage that `is_serious` makes the
-        incident CRITICAL.
+        Planned work and informational notes are NOTICE and raise no alert. A serious outage makes the
+        incident CRITICAL; see `Outage.is_serious`.
         """
         if any(outage.is_serious for outage in self.outages):
             return Severity.CRITICAL
@@ -693,7 +693,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def cut_off(self, found_ns: EpochNs) -> Self:
         """Return a closed copy of the incident, for a recording that stopped at `found_ns` (epoch nanoseconds).
 
-        Ongoing faults end at `lasted_until_ns(found_ns)`, with `is_end_seen` False.
+        Ongoing faults end when the incident was last known to be active, and are marked as having no observed end.
         """
         until_ns = self.lasted_until_ns(found_ns)
         faults = (

@@ -223,7 +223,7 @@ class ProbeSession:
 
     @property
     def observer(self) -> ObserverState:
-        """The connection state and the server's latest report."""
+        """The connection state and latest report of the server being checked."""
         name = self.endpoint.address.name
         return self.state.observers.get(name) or ObserverState(name)
 

@@ -48,7 +48,7 @@ _CHUNK_BYTES: Final = 64 * 1024
 _CREATE_S: Final = 120.0
 """Timeout for creating the file of a recording download."""
 _SEND_S: Final = 600.0
-"""Timeout for sending the whole file of a recording download."""
+"""Total time allowed to send a recording to a client."""
 _STALLED_S: Final = 30.0
 """Timeout for sending one chunk of a recording download, which detects clients that have stopped reading."""
 

@@ -50,10 +50,10 @@ class Case(NamedTuple):
         holds: Predicate for the case, evaluated only if no earlier case matches.
         text: Message template appended to the member's name. `{m}` is the `MemberFacts` instance.
         shown_by: Returns the observation to cite as evidence.
-        since_ns: Returns the failure time, if known. A member that was already lost keeps its original time.
+        since_ns: Returns the failure time, if known. A member that had already failed keeps its first failure time.
         may_hang: Whether a hung member could also match this case. If so, a member that appears hung
             (`MemberFacts.seems_to_hang`) is reported as unreachable instead of partitioned.
-        is_begin_seen: False if the member may have been lost long before `since_ns`.
+        is_begin_seen: Whether the failure's start was observed. If not, it may have been long before `since_ns`.
     """
 
     name: str

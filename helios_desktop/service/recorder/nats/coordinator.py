@@ -177,7 +177,11 @@ class Coordinator:
             await self._leave()
 
     def other_watchers(self, cluster: str) -> list[str]:
-        """Return the names of the other recorders monitoring `cluster` (a `shared_name`), in `watchers` order."""
+        """Return the names of the other recorders monitoring a cluster, highest `WatchQuality` first.
+
+        Args:
+            cluster: The cluster's name in NATS, from `shared_name`.
+        """
         return watchers(cluster, self._peers.live)
 
     async def ask(self, recorder: str, subject: str, cluster: str, timeout_s: float) -> bytes:
