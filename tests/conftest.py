@@ -159,9 +159,9 @@ def pytest_asyncio_loop_factories(item: pytest.Item) -> Mapping[str, Callable[[]
 
 
 def _qt_loop() -> asyncio.AbstractEventLoop:
-    from PySide6.QtWidgets import QApplication  # noqa: PLC0415
+    from PySide6.QtWidgets import QApplication  # noqa: PLC0415 - Qt may be unavailable
 
-    from helios_desktop.qt.loop import new_loop  # noqa: PLC0415
+    from helios_desktop.qt.loop import new_loop  # noqa: PLC0415 - Qt may be unavailable
 
     app = QApplication.instance()
     assert isinstance(app, QApplication), "a coroutine that uses Qt's loop asks for `qapp`"
@@ -171,7 +171,7 @@ def _qt_loop() -> asyncio.AbstractEventLoop:
 @pytest.fixture(scope="session")
 def qapp(qapp: "QApplication") -> "QApplication":
     """Return the `QApplication`, with fonts loaded and quit-on-last-window-closed disabled."""
-    from helios_desktop.qt.style.theme import load_fonts  # noqa: PLC0415
+    from helios_desktop.qt.style.theme import load_fonts  # noqa: PLC0415 - Qt may be unavailable
 
     load_fonts()
     qapp.setQuitOnLastWindowClosed(False)
@@ -191,7 +191,7 @@ def _no_stray_windows(request: pytest.FixtureRequest) -> Iterator[None]:
         yield
         return
 
-    from tests.support.qt.stray_windows import stray_windows  # noqa: PLC0415
+    from tests.support.qt.stray_windows import stray_windows  # noqa: PLC0415 - Qt may be unavailable
 
     with stray_windows(request.getfixturevalue("qapp")) as strays:
         yield
