@@ -51,8 +51,8 @@ FTS5 only supports Unicode 6.1, so it may tokenize these events differently from
 """
 
 _TABLES: Final = f"""
--- One session of a recorder, with its own fold. `ended_ns` is null while it runs, and if the process was killed.
--- `clock_change_ns` is by how much the clock was set just before it, if it began because of that.
+-- One recording session, replayed independently. `ended_ns` is null if it is still running or the process was killed.
+-- If a system clock change started the session, `clock_change_ns` is the size of that change.
 CREATE TABLE run (
     id INTEGER PRIMARY KEY,
     started_ns INTEGER NOT NULL,
@@ -64,8 +64,8 @@ CREATE TABLE run (
     clock_change_ns INTEGER
 );
 
--- Consecutive observations of one run, which reported the events from `first_event` to below `end_event`. A chunk ends
--- at each checkpoint. The last one of a journal grows with each write. `periodic` counts its periodic messages.
+-- Consecutive observations of one run. They produced the events from `first_event` to `end_event` (exclusive). A chunk
+-- ends at each checkpoint, and the last chunk grows with each write. `periodic` counts its periodic messages.
 CREATE TABLE chunk (
     first_seq INTEGER PRIMARY KEY,
     last_seq INTEGER NOT NULL,
@@ -78,8 +78,8 @@ CREATE TABLE chunk (
 );
 CREATE INDEX chunk_first_event ON chunk (first_event);
 
--- Notable events: all except periodic messages. `raw` is the text of observation `seq`, and `details` the rest of the
--- event as JSON, so that it can be read without any chunk. A later observation can complete an event, and replaces it.
+-- All events except periodic messages. `raw` (the text of observation `seq`) and `details` (the other fields, as JSON)
+-- make a row readable without its chunk. The row is replaced if a later observation completes the event.
 CREATE TABLE event (
     id INTEGER PRIMARY KEY,
     at_ns INTEGER NOT NULL,
@@ -109,8 +109,8 @@ CREATE TRIGGER event_deleted AFTER DELETE ON event BEGIN
     VALUES ('delete', old.id, old.summary, old.type, old.node, old.observer, old.raw);
 END;
 
--- The folded state after `seq`. `samples` are the values of the graphs since the previous checkpoint. Retention deletes
--- from one checkpoint to the next.
+-- The cluster state after observation `seq`, and the graph samples since the previous checkpoint. Retention deletes
+-- whole intervals between checkpoints.
 CREATE TABLE checkpoint (
     seq INTEGER PRIMARY KEY,
     at_ns INTEGER NOT NULL,
@@ -130,7 +130,7 @@ CREATE TABLE gap (
     lost INTEGER NOT NULL
 );
 
--- Bookmarks and notes: for an event, a time, or a range if `until_ns` is not null.
+-- User notes, attached to an event, a time, or a time range if `until_ns` is not null.
 CREATE TABLE note (
     id INTEGER PRIMARY KEY,
     at_ns INTEGER NOT NULL,
@@ -140,7 +140,7 @@ CREATE TABLE note (
     written_ns INTEGER NOT NULL
 );
 
--- Facts about the cluster, and the manifest of a recording.
+-- Cluster metadata, and the recording's manifest.
 CREATE TABLE meta (
     key TEXT PRIMARY KEY,
     value TEXT NOT NULL
