@@ -40,7 +40,7 @@ class ClusterStatus:
 
     Args:
         state: The monitor's state.
-        since_ns: Cutoff time. An address is listed in `silent_addresses` until it sends a status newer than this.
+        since_ns: Cutoff time. An address counts as silent until it sends a status newer than this.
 
     Attributes:
         health: The cluster's health.

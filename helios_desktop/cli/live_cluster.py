@@ -158,9 +158,10 @@ class MonitorRunner:
             self._result.set_result(result)
 
     async def run(self, for_s: float | None, *listeners: Listener) -> CommandResult:
-        """Run for `for_s` seconds or until stopped, passing each observation to `listeners` and `counters`.
+        """Run the monitor for `for_s` seconds or until stopped, passing each observation to `listeners`.
 
-        The first Ctrl-C returns an `INTERRUPTED` result. A second Ctrl-C raises `SystemExit`.
+        Observations are also counted in `counters`. The first Ctrl-C returns an `INTERRUPTED` result. A second Ctrl-C
+        raises `SystemExit`.
         """
         with ExitStack() as listening:
             for listener in (*listeners, self.counters.count):
@@ -204,8 +205,7 @@ class MonitorRunner:
     def _handle_refusals(self) -> None:
         """Report connection failures that need user action, without repeating earlier reports.
 
-        Stop the command if every server has rejected the credentials and the configuration has no `read_credentials`
-        callback to supply new ones.
+        Stop the command if every server has rejected the credentials and there is no way to obtain new ones.
         """
         observers = self._monitor.state.active_observers
         for observer in observers:

@@ -106,7 +106,7 @@ async def record_live(
         for_s: Recording duration, or None for no limit.
         hint: Advice to show if the file cannot be written.
         err: The stream for progress and messages.
-        retries_new_addresses: Whether to keep retrying an address that has never worked; see `MonitorRunner`.
+        retries_new_addresses: Whether to keep retrying an address that has never worked and may be a typo.
 
     Raises:
         CommandError: The file cannot be written, or the first connection fails for a reason other than an outage. The

@@ -27,7 +27,7 @@ MAX_INCIDENTS: Final = 10
 async def show_overview(monitor: Monitor, *, out: TextIO, err: TextIO) -> int:
     """Run `monitor`, print a cluster overview and return the exit code.
 
-    The overview is reprinted whenever the headline, write availability, a member or an incident changes.
+    The overview is reprinted whenever the health headline, write availability, a member or an incident changes.
     """
     incidents = dict[tuple[str, int], str]()
     _add_incidents(incidents, monitor.log.events(0))

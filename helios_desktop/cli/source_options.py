@@ -86,7 +86,7 @@ class ResolvedSource:
 
         Raises:
             CommandError: There is no history, but `is_required` is set or a time range was given. The message includes
-                `live_hint`. See `resolve_history` for other causes.
+                `live_hint`. Also raised for an unknown cluster name or an unreadable journal.
         """
         if not self.cluster.name or for_s is not None:
             return self, bounds
@@ -180,7 +180,7 @@ _OPTIONS: Final = combined(
 
 
 def optional_source_argument(callback: Callback) -> Callback:
-    """Add an optional SOURCE argument that also accepts links. The command receives it as `source`."""
+    """Add an optional SOURCE argument that also accepts `helios://` links. The command receives it as `source`."""
     return _with_source(callback, lambda _source: None, f"{SOURCE_HELP} {RECORDING_HELP}")
 
 

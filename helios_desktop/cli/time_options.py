@@ -55,7 +55,7 @@ def instant(text: str) -> Instant:
 
 
 def resolve_and_report(given: Instant, first_ns: int, last_ns: int, zone: tzinfo | None) -> int:
-    """Convert a parsed time to a timestamp with `resolve`.
+    """Convert a parsed time to an absolute timestamp, for a recording from `first_ns` to `last_ns`.
 
     If the user gave no time zone, report the assumed date and zone on stderr.
     """

@@ -22,15 +22,15 @@ SLOW_S: Final = 215
 _FAST_S: Final = 250
 _DELAY_MS: Final = 200
 _PERIOD_S: Final = 5
-"""Interval between status messages, latency messages and ticks. A 1 s interval would triple the startup time."""
+"""Interval between status messages, latency messages and the monitor's clock ticks.
+
+A 1 s interval would triple the startup time.
+"""
 _TICK_AT_S: Final = 2
-"""Offset of the tick within each period."""
+"""Offset of the monitor's clock tick within each status interval."""
 _UPTIME_PERIOD_S: Final = 10
 _SETTLED_S: Final = 10
-"""Length of the frequent-tick window on each side of the leader's crash and restart.
-
-Within this window, ticks occur every second instead of every `_PERIOD_S`.
-"""
+"""Time before and after the leader's crash and restart during which the monitor's clock ticks every second."""
 
 
 class DemoHistory:

@@ -28,10 +28,11 @@ class JournalQueries:
     def reader(self) -> JournalReader:
         """Return a reader for the file currently at `path`. The caller must not close it.
 
+        Catch `FAILURES` to handle both the errors below and those caused by a damaged journal.
+
         Raises:
             sqlite3.Error: `close` was called, or SQLite cannot read the file.
-            OSError: The file is missing or inaccessible. Callers should catch the `FAILURES` tuple, which includes both
-                of these errors and the errors from a damaged journal.
+            OSError: The file is missing or inaccessible.
         """
         if self._is_closed:  # a late repaint would otherwise reopen the file and leak it
             raise sqlite3.ProgrammingError("the file is closed")

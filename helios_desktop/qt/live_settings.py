@@ -66,7 +66,7 @@ class LiveSettings(QObject):
     """
 
     changed = Signal()
-    """Emitted when `current` or `problems` changes."""
+    """Emitted when the settings or their validation errors change."""
     saved_clusters_changed = Signal()
     """Emitted when the saved clusters may have changed."""
 
@@ -99,7 +99,7 @@ class LiveSettings(QObject):
     def watch(self, saved_clusters: Path) -> None:
         """Start watching the settings file and the `saved_clusters` file. Requires a QApplication.
 
-        A change to either file causes a `reload`, and emits `saved_clusters_changed`. Further calls are ignored.
+        A change to either file reloads the settings and emits `saved_clusters_changed`. Further calls are ignored.
         """
         if self._watch is None:
             self._watch = FileWatcher((self.file.path, saved_clusters), self)

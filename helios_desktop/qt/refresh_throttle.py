@@ -28,7 +28,7 @@ Slightly longer than an idle cluster's one-second message interval, to avoid ref
 STABLE_MS: Final = 2_500
 """Refresh interval while the cluster is stable.
 
-Routine messages (`PERIODIC_TYPES`) wait for this refresh instead of triggering their own.
+Routine periodic messages wait for this refresh instead of triggering their own.
 """
 MAX_DEFERRED: Final = 40
 """Maximum number of periodic messages that may wait for the next scheduled refresh.
@@ -53,9 +53,9 @@ _log = logging.getLogger(__name__)
 class RefreshThrottle(QObject):
     """Scheduler that coalesces updates into rate-limited panel refreshes.
 
-    Panels are refreshed when new data arrives. To keep text such as "5 s ago" current, they are also refreshed every
-    `AGE_MS`, or every `STABLE_MS` while `can_wait` returns True. A refresh must therefore be cheap if nothing has
-    changed.
+    Panels are refreshed when new data arrives. To keep text such as "5 s ago" current, they are also refreshed on a
+    timer (`AGE_MS`), which slows down (`STABLE_MS`) while `can_wait` returns True. A refresh must therefore be cheap if
+    nothing has changed.
 
     Hidden panels are skipped. Refreshing stops while the window is minimised, and resumes when it is shown again.
 
@@ -93,8 +93,8 @@ class RefreshThrottle(QObject):
     def on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
         """Request a refresh for a new observation. Register this with the cluster's `listen` method.
 
-        Ticks without events are ignored. While the cluster is stable, up to `MAX_DEFERRED` periodic messages wait for
-        the next scheduled refresh instead.
+        Clock ticks that produce no events are ignored. While the cluster is stable, up to `MAX_DEFERRED` periodic
+        messages wait for the next scheduled refresh instead.
         """
         if self._is_requested:
             return

@@ -55,7 +55,7 @@ class ViewContext(QObject):
     """
 
     source_changed = Signal()
-    """Emitted when `source` changes."""
+    """Emitted when the panels switch to a different data source (a live monitor or a replay)."""
     time_changed = Signal()
     """Emitted when the selected time changes or more data is loaded for it."""
     leaving_cluster = Signal()
@@ -71,7 +71,10 @@ class ViewContext(QObject):
     incident_changed = Signal()
     """Emitted when the displayed incident is switched or cleared."""
     description_changed = Signal()
-    """Emitted when `description` changes. During an ongoing incident, this happens every second."""
+    """Emitted when the displayed incident's description changes.
+
+    During an ongoing incident, this happens every second.
+    """
 
     def __init__(self, theme: Theme, times: TimeStyle, settings: QSettings | None = None) -> None:
         super().__init__()
@@ -177,7 +180,7 @@ class ViewContext(QObject):
         return None if self.description is None else self.description.incident
 
     def show_description(self, description: IncidentDescription | None) -> None:
-        """Set `description`, and emit `incident_changed` and `description_changed` as needed.
+        """Set the displayed incident's description, and emit `incident_changed` and `description_changed` as needed.
 
         Args:
             description: The incident to display, or None. Pass the incident that the user opened. If there is none,
@@ -194,9 +197,10 @@ class ViewContext(QObject):
             self.description_changed.emit()
 
     def show_periods(self, periods: Sequence[Row] | None) -> None:
-        """Set `periods`, and emit `time_changed` if this changes the health shown for the selected time.
+        """Store the timeline's problem periods, such as faults and outages.
 
-        Pass None if the timeline could not be read.
+        Pass None if the timeline could not be read. Emits `time_changed` if the periods affect the health shown for the
+        selected time.
         """
         before = self.past
         self.periods = periods
@@ -300,7 +304,7 @@ class ViewContext(QObject):
 
     @property
     def health(self) -> ClusterHealth:
-        """The health of the cluster at `now_ns`."""
+        """The cluster's health at the displayed time."""
         past = self.past
         return self.latest_health if past is None else past.health
 

@@ -38,7 +38,7 @@ _Steps = list[dict[str, str]]
 
 
 class Overview:
-    """View model for one cluster on the web page. Tracks the latest incidents, which `add` updates.
+    """View model for one cluster on the gateway's web page, including its latest incidents.
 
     Args:
         name: The cluster's name.
@@ -46,9 +46,8 @@ class Overview:
         rows: The initial incidents.
 
     Attributes:
-        unread: Path of a journal whose incidents have not been loaded yet, or None. Set by the caller. The next `rows`
-            or `describe` call loads the incidents in the background, so the journal is not read until someone opens the
-            web page.
+        unread: Path of a journal whose incidents have not been loaded yet, or None. Set by the caller. The incidents
+            load in the background on first use, so the journal is not read until someone opens the web page.
     """
 
     def __init__(self, name: str, environment: str, rows: Iterable[IncidentRow] = ()) -> None:
@@ -188,7 +187,7 @@ class OverviewStream(Stream):
     """The WebSocket stream that sends `overview` messages to the gateway's web page.
 
     Args:
-        describe: Returns a fresh `Overview.describe` result for each message, or None if there is no data yet.
+        describe: Returns the web page's current data for each message, or None if there is no data yet.
     """
 
     needs_live_data = False
@@ -208,7 +207,7 @@ class OverviewStream(Stream):
     def first_message(self) -> StreamMessage:
         """Return the initial `overview` message for a new client.
 
-        The payload is the full `describe` result, which is None if there is no data yet.
+        The payload is the web page's complete data, or None if there is no data yet.
         """
         self._advice = None
         return StreamMessage(self, "overview", self._describe())
@@ -257,10 +256,9 @@ class MonitoredSimulation(SimulatedCluster):
                 self.overview()
 
     def overview(self) -> dict[str, Any]:
-        """Return the web page's current data, in the format of `Overview.describe`.
+        """Return the cluster's current health, members and incidents as a JSON object for the web page.
 
-        The keys are `cluster`, `environment`, `health`, `writes`, `headline`, `detail`, `since`, `age`, `members`,
-        `incidents`, `advice` and `is_reading`.
+        See `Overview.describe` for the keys.
         """
         if self._monitor is None:
             self._monitor = _SimulationMonitor(self)

@@ -87,7 +87,7 @@ def access_rules(config: Config, metrics_token: str = "") -> AccessRules:
 
     Args:
         config: The gateway's configuration.
-        metrics_token: The fixed token for `/metrics`, from `read_metrics_token`, or "".
+        metrics_token: The fixed token for `/metrics`, or "" for none.
     """
     server = config.server
     return AccessRules(
@@ -166,9 +166,10 @@ class GatewayService:
         return is_ok
 
     def stop(self) -> None:
-        """Ask `run` to stop once the clients have disconnected, or after `[server] drain_s`. This call does not wait.
+        """Request a graceful shutdown, without blocking.
 
-        A second call makes `run` stop without waiting for the clients.
+        The service stops once the clients have disconnected or the drain timeout (`[server] drain_s`) expires. A second
+        call stops it immediately.
         """
         (self._stop_now if self._stop.is_set() else self._stop).set()
 

@@ -234,13 +234,13 @@ class Supervisor:
         self.should_start = True
 
     def request_start(self, *_signal: object) -> None:
-        """Schedule all stopped nodes to be started by the next `check`."""
+        """Ask for all stopped nodes to be restarted at the next periodic check."""
         self.should_start = True
 
     def check(self) -> None:
-        """Report nodes that have exited.
+        """Report nodes that have exited, and start stopped nodes if requested.
 
-        On the first call, and after `request_start`, also start all nodes that are not running.
+        The first call starts all nodes.
         """
         should_start = self.should_start
         self.should_start = False

@@ -114,8 +114,7 @@ async def _login_errors_in_json(request: web.Request, handler: Handler) -> web.S
 async def _errors(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Reject compressed requests, and convert any `HTTPException` to a plain-text response.
 
-    The response text comes from `_ERROR_TEXTS`. For a status that is not listed there, the exception's `reason` is
-    used.
+    Common statuses have a fixed text (`_ERROR_TEXTS`). Others use the exception's `reason`.
     """
     try:
         if any(coding.lower() not in _UNCOMPRESSED for coding in request.headers.getall(hdrs.CONTENT_ENCODING, ())):

@@ -34,7 +34,7 @@ def configure(level: str, form: str) -> None:
 
 
 def reset() -> None:
-    """Undo `configure` for the root logger: remove the gateway's handler, and set the level to WARNING."""
+    """Remove the gateway's handler from the root logger, and reset the level to WARNING."""
     root = logging.getLogger()
     for handler in root.handlers[:]:
         if isinstance(handler.formatter, TextLines | JsonLines):
@@ -57,7 +57,10 @@ class TextLines(logging.Formatter):
 
 
 class JsonLines(logging.Formatter):
-    """JSON Lines log formatter. Emits `at` (RFC 3339, UTC), `level`, `logger`, `message` and any `EXTRA_FIELDS`."""
+    """JSON Lines log formatter.
+
+    Emits `at` (RFC 3339, UTC), `level`, `logger`, `message` and the record's structured data (see `EXTRA_FIELDS`).
+    """
 
     def format(self, record: logging.LogRecord) -> str:
         """Format a record as a single-line JSON object."""

@@ -35,7 +35,7 @@ class RefreshRequest(Struct, frozen=True, gc=False):
     """Body of the refresh request.
 
     Attributes:
-        refresh_token: The `LoginResponse.refresh_token` of the latest login or refresh, not the access token.
+        refresh_token: The refresh token from the latest login or refresh, not the access token.
     """
 
     refresh_token: str
@@ -74,5 +74,5 @@ class RestCall(StrEnum):
 
     @property
     def source(self) -> str:
-        """The `Observation.source` under which the response is recorded: `GET` and the URL path."""
+        """The source label for this call's responses in a recording: "GET" followed by the URL path."""
         return f"GET {self.value}"

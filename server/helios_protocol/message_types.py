@@ -41,7 +41,7 @@ class Subscription(Struct, frozen=True):
 
 
 class DataKeys(Struct, frozen=True):
-    """The keys that `NodeGateway` accepts in a message's `data`.
+    """The keys that a node may supply in a message's `data` payload.
 
     Attributes:
         required: Keys that must be present.
@@ -210,7 +210,7 @@ def type_of(body_class: type[Body]) -> str:
 
 @cache
 def keys_of(message_type: str) -> DataKeys:
-    """Return the keys that `NodeGateway` accepts in the `data` of a message type.
+    """Return the keys that a node may supply in the `data` payload of a message type.
 
     If the type declares no keys, they are derived from the fields of its body class, and fields with a default are
     optional.

@@ -52,7 +52,7 @@ Text = Annotated[str, Meta(max_length=MAX_TEXT)]
 
 
 class Body(Struct, frozen=True, gc=False):
-    """The base class for the decoded `data` of a message. Subclasses implement `record`.
+    """Base class for decoded message payloads. Subclasses implement `record` to convert themselves to JSON.
 
     Do not rename a subclass: recordings contain the class names.
     """
@@ -322,7 +322,7 @@ class UptimeStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
     first_tracked_time: Text | None = None
 
     def to_uptime(self) -> "Uptime":
-        """Convert to an `Uptime` body, with this object as its `statistics`."""
+        """Return an uptime message body that summarises these statistics and includes them in full."""
         total_ms = self.total_uptime_ms
         return Uptime(
             format_duration(self.current_uptime_ms * NS_PER_MS),
@@ -509,8 +509,8 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
     def mean(self, before: "Metric | None") -> float | None:
         """Return the mean of the metric's latest observations.
 
-        If the metric has `observations`, the last `MEAN_OBSERVATIONS` values are averaged. Otherwise, the increase in
-        `sum` since `before` is divided by the increase in the observation count.
+        If individual values are reported, the last `MEAN_OBSERVATIONS` are averaged. Otherwise, the mean is derived
+        from the increase in the sum and count since `before`.
 
         Args:
             before: The previous report of this metric, if any. A mean based on `sum` requires it, because a single
@@ -637,8 +637,9 @@ class Status(Body, frozen=True, gc=False, omit_defaults=True):
         return tuple(sorted(peers, key=lambda peer: peer.id))
 
     def record(self) -> dict[str, object]:
-        """Return a JSON object with `node_id`, `state`, `term`, `commit_index`, `last_applied`, `leader` and `peers`.
+        """Return the node's ID, role, term, commit and applied indices, leader and peers as a JSON object.
 
+        The keys are `node_id`, `state`, `term`, `commit_index`, `last_applied`, `leader` and `peers`.
         `leader` is an ID, and `peers` is a sorted list of IDs. Unknown values are None.
         """
         return {
@@ -753,7 +754,7 @@ class ServerError(Body, frozen=True, gc=False, omit_defaults=True):
 
     Attributes:
         error: The error message, or "" if there is none.
-        message: An alternative field for the error message. `error_of` uses it as a fallback when `error` is empty.
+        message: An alternative field for the error message, used when `error` is empty.
         lost: The number of messages that the gateway dropped (sent only by our gateways).
         node_stopped: Whether the error replaces the status of a stopped node (demo gateway only).
     """

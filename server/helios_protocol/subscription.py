@@ -40,7 +40,7 @@ class Ignored(Struct, frozen=True, gc=False):
 
 
 class Refused(Struct, frozen=True, gc=False):
-    """The result of `decode_request` for an invalid client message. `reason` describes the problem."""
+    """An invalid client message, rejected during decoding. `reason` describes the problem."""
 
     reason: str
 

@@ -176,7 +176,7 @@ def check_opened(connection: sqlite3.Connection, resolved: Path) -> None:
 
     Args:
         connection: The new connection.
-        resolved: The path that was opened, from `resolve_output`.
+        resolved: The absolute, symlink-free path that was passed to SQLite, from `resolve_output`.
 
     Raises:
         UntrustedError: SQLite opened a different file. The connection is closed first.

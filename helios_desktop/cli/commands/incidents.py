@@ -165,7 +165,10 @@ def _formatter(out: TextIO, *, as_json: bool, colour: bool) -> Callable[[Inciden
 
 
 def _record(row: IncidentRow) -> dict[str, object]:
-    """Return the incident as a JSON object. Scripts depend on the keys. `until` is null if the end is unknown."""
+    """Return the incident as a JSON object, with a null end time (`until`) if the end is unknown.
+
+    Keep the keys stable, because scripts depend on them.
+    """
     return {
         "type": "incident",
         "severity": row.severity.name.lower(),

@@ -16,8 +16,7 @@ class AlertProblem(NamedTuple):
     """One problem within an alert, such as an outage or a lost member, that merits its own notification.
 
     Attributes:
-        name: Identifier such as `outage` or `lost n1`. It is the same on every recorder. It does not change when the
-            diagnosed cause does.
+        name: Identifier such as `outage` or `lost n1`. Stable across recorders and changes of diagnosis.
         occurrence: Occurrence number, starting at 1. A higher number is announced again. Always 0 for problems that
             are announced only once. Each monitoring run counts separately, so numbers are not comparable between
             recorders or across restarts.
@@ -32,7 +31,7 @@ class Condition(Struct, frozen=True, gc=False):
 
     Attributes:
         kind: "incident" for a cluster incident, otherwise the type of monitoring failure.
-        subject: Identifier that distinguishes conditions of the same kind: an `Incident.subject`, an observer name or a
+        subject: Identifier that distinguishes conditions of the same kind: the incident's `subject`, a server name or a
             host. Empty if only one condition of this kind can exist.
         text: A description in one or two sentences.
         severity: Current severity. NOTICE keeps an existing alert active but does not fire a new one.
@@ -66,7 +65,7 @@ class Alert(Struct, frozen=True, gc=False):
     Attributes:
         number: Per-cluster sequence number.
         kind: "incident" for a cluster incident, otherwise the type of monitoring failure.
-        subject: Identifier that distinguishes alerts of the same kind, such as an observer name.
+        subject: Identifier that distinguishes alerts of the same kind, such as a server name.
         text: The condition's latest description.
         severity: The highest sustained severity so far.
         since_ns: Start time of the condition, which may precede the alert.
@@ -74,7 +73,7 @@ class Alert(Struct, frozen=True, gc=False):
         until_ns: End time of the condition, or None while the alert is active.
         times: Number of occurrences. Greater than 1 if the condition recurred shortly after clearing.
         nodes: The affected members.
-        troubles: Problems announced so far. See `Urgency`.
+        troubles: Problems announced so far, such as an outage or a lost member.
         is_end_seen: Whether the monitor saw the condition end. If not, `until_ns` is only an upper bound.
     """
 

@@ -24,7 +24,7 @@ from helios_system.tasks import in_background
 
 
 class ClusterAlerting:
-    """Alert manager for one cluster. Checks the monitor passed to `follow` once per second.
+    """Alert manager that checks one cluster once per second. Call `follow` to attach the cluster's monitor.
 
     Args:
         settings: Returns the current settings.
@@ -82,7 +82,7 @@ class ClusterAlerting:
                 self._remove_listener = source.listen(self._on_observation)
 
     def stop(self) -> None:
-        """Stop checking for alerts until the next `follow`. The alerts are kept, and the notifier is not stopped."""
+        """Stop checking for alerts and detach from the monitor. Existing alerts are kept, and delivery continues."""
         self._remove_listener()
         self._remove_listener = lambda: None
         self.source = None

@@ -150,8 +150,8 @@ async def deliver(channel: AlertChannel, settings: AlertSettings, notification: 
     Args:
         channel: The destination, which must be configured in `settings`.
         settings: Settings containing the webhook URL or command line.
-        notification: The notification to send. `notification_record` builds the payload. A command receives the payload
-            as JSON on standard input, and in `HELIOS_*` environment variables.
+        notification: The notification to send. A command receives it as JSON on standard input, and in `HELIOS_*`
+            environment variables.
 
     Returns:
         A user-facing confirmation, such as `Delivered to example.com.`

@@ -57,11 +57,11 @@ class ConditionReport(Struct, frozen=True, gc=False):
 
 
 def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> ConditionReport:
-    """Evaluate alert conditions as of the last tick. Missing data neither starts nor ends a condition.
+    """Detect the current alert conditions. Missing data neither starts nor ends a condition.
 
     Args:
-        state: The state after the tick.
-        events: The events of the last tick, which contain the final causes of incidents.
+        state: The cluster state after the latest evaluation tick.
+        events: The events from that tick, which contain the final causes of incidents.
     """
     if state.mixes_simulation and state.is_simulated:
         return ConditionReport((), frozenset({"incident", "observer_lost"}), {})
@@ -191,9 +191,9 @@ def _ended_incidents(events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedC
 
 
 def is_reporting(observer: ObserverState) -> bool:
-    """Return whether the observer is connected and up to date.
+    """Return whether a monitored server is connected and its data is up to date.
 
-    An observer that has reported its node as stopped counts as up to date even if its data is stale.
+    Stale data is accepted if the server has reported that its node is stopped.
     """
     if observer.connection.phase not in RECEIVING:
         return False
@@ -201,7 +201,7 @@ def is_reporting(observer: ObserverState) -> bool:
 
 
 def _is_missing(observer: ObserverState, state: ClusterState) -> bool:
-    """Return whether an observer should be reporting but is not.
+    """Return whether a monitored server should be reporting but is not.
 
     Returns False for a server that is connected but has not sent its first status.
     """
@@ -217,7 +217,7 @@ def _is_missing(observer: ObserverState, state: ClusterState) -> bool:
 def _lost_observers(
     state: ClusterState, missing: list[ObserverState], lost_nodes: AbstractSet[str], *, are_all_lost: bool
 ) -> Iterator[Condition]:
-    """Yield `observer_lost` conditions for servers that have stopped reporting.
+    """Yield alert conditions for servers that have stopped reporting.
 
     Servers whose node is in `lost_nodes` are skipped, because an incident already reports that node.
     """

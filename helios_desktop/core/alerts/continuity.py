@@ -129,10 +129,10 @@ class AlertContinuity:
         Call this once before each `check_alerts`.
 
         Args:
-            report: The result of `find_conditions`.
+            report: The alert conditions detected in this check.
             alerts: The result of the previous check.
             state: The state that was checked.
-            addresses: The `Address.name` of each configured address.
+            addresses: The configured addresses, as `host:port` plus any path prefix.
         """
         self._remember_addresses(state, addresses)
         active = {key: alert for key, alert in alerts.active.items() if key not in alerts.cleared}
@@ -246,8 +246,8 @@ class AlertContinuity:
     def _awaits_recovery(self, node: str, tracked: _TrackedAlert, state: ClusterState) -> bool:
         """Return whether an alert should keep waiting for a node to recover.
 
-        False if the node is reachable or has left the cluster. Otherwise, an alert that is already held open always
-        waits. Any other alert waits only if the node's address is known and its server is not reporting.
+        The wait ends when the node is reachable or has left the cluster. An alert that is not yet held open waits only
+        if the node has a known address and is not reporting.
         """
         if tracked.is_held:
             return is_missing_member(state, node)
@@ -287,7 +287,7 @@ def _may_have_other_source(state: ClusterState) -> bool:
 def _confirm_end(
     tracked: _TrackedAlert, alert: Alert, found: _Result | None, state: ClusterState
 ) -> EndedCondition | None:
-    """Check whether an alert that was kept open after its incident can now end, updating `tracked.healthy_checks`.
+    """Count consecutive healthy checks for an alert that was kept open after its incident ended.
 
     Return an `EndedCondition` once recovery is confirmed, otherwise None.
     """

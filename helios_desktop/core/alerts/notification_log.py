@@ -41,8 +41,8 @@ _NOTHING: Final = Stage(is_resolved=False, severity=Severity.INFO, repeat=-1)
 _MAX_COUNT: Final = 2**62 - 1
 """Upper bound for the counters in a log entry, which may come from an untrusted recorder.
 
-The bound must be odd. `SentAlert.votes` saturates at this value, and an even `votes` means "keep the alert open". An
-even bound would therefore let a forged entry keep its alert open forever.
+The bound must be odd. An entry's vote counter saturates at this value, and an even count means "keep the alert open".
+An even bound would therefore let a forged entry keep its alert open forever.
 """
 _Count = Annotated[int, Meta(ge=0, le=_MAX_COUNT)]
 
@@ -74,12 +74,12 @@ class SentAlert(Struct, frozen=True):
 
     @property
     def key(self) -> AlertKey:
-        """The alert's `(kind, subject)` pair, as in `Alert.key`."""
+        """The `(kind, subject)` pair that identifies the alert's condition."""
         return self.kind, self.subject
 
     @property
     def objections(self) -> int:
-        """The number of rejected proposals to resolve this alert (see `votes`)."""
+        """The number of times that a recorder has objected to resolving this alert."""
         return self.votes // 2
 
     def announcement(self, problem: AlertProblem, taken: Collection[str] = ()) -> str:
@@ -135,7 +135,7 @@ def _stage(notification: Notification) -> Stage:
 
 
 def create_entry(log: NotificationLog, alert: Alert, cluster: str, environment: str) -> SentAlert:
-    """Create the log entry for a new alert. Nothing is sent until `with_channels` adds its destinations.
+    """Create the log entry for a new alert. Nothing is sent until destinations are added (`with_channels`).
 
     Args:
         log: The existing entries, used only to choose a unique ID.
@@ -158,15 +158,15 @@ def create_entry(log: NotificationLog, alert: Alert, cluster: str, environment: 
 def with_update(entry: SentAlert, alert: Alert, now_ns: EpochNs, troubles: frozenset[str] = frozenset()) -> SentAlert:
     """Return the updated notification log entry of an alert that is still active.
 
-    A new notification is queued if the severity has increased, a reminder is due, or `troubles` contains a new name.
+    A new notification is queued if the severity has increased, a reminder is due, or there is a new problem.
     Otherwise the entry is unchanged.
 
     Args:
         entry: The alert's entry so far.
         alert: The alert as of this check.
         now_ns: The time of the check. Alerts about the monitor itself get a reminder every `REPEAT_NS`.
-        troubles: The names of the alert's separate problems, such as "outage 2", from
-            `SentAlert.announcement`.
+        troubles: The names of the alert's separate problems, such as "outage 2" for its second outage (see
+            `SentAlert.announcement`).
     """
     active = entry.active
     nodes = entry.active.nodes.union(alert.nodes)
@@ -194,7 +194,7 @@ def with_vote(entry: SentAlert, *, is_over: bool) -> SentAlert:
     """Return the entry with this recorder's vote on resolving the alert, for other recorders that share the log.
 
     Args:
-        entry: The entry of an active alert. The vote changes only `votes`, and does not resolve the alert.
+        entry: The entry of an active alert. Voting does not itself resolve the alert.
         is_over: True proposes resolution. False objects to a pending proposal, and does nothing without one.
     """
     return entry if entry.votes % 2 == is_over else replace(entry, votes=min(entry.votes + 1, _MAX_COUNT))
@@ -235,7 +235,7 @@ def with_delivery(entry: SentAlert, channel: AlertChannel, notification: Notific
     """Return a copy of `entry` with `notification` marked as delivered to `channel`.
 
     Nothing changes if the channel has already received a later notification. Notifications are ordered by
-    whether the alert is resolved, then by severity, then by `repeat`.
+    whether the alert is resolved, then by severity, then by update number.
     """
     stage = max(_stage(notification), entry.delivered.get(channel, _NOTHING))
     return replace(entry, delivered={**entry.delivered, channel: stage})

@@ -42,7 +42,7 @@ from helios_system.tasks import keep_running
 from helios_system.timeouts import wait_at_most
 
 STANDBY_CHECKS: Final = LAG_CHECKS + EXCHANGE_CHECKS
-"""Number of checks after which a standby gateway sends an undelivered notification itself.
+"""Number of alert checks after which a standby gateway sends an undelivered notification itself.
 
 This is a fallback, because the active gateway may not have the channel configured or may be unable to reach it.
 """
@@ -122,7 +122,7 @@ class Notifier:
 
     @property
     def due_counts(self) -> dict[str, int]:
-        """The number of alerts pending delivery on each configured channel. See `due_count`."""
+        """The number of alerts that this process still has to deliver, per configured channel."""
         return {channel: self.due_count(channel) for channel in channels_of(self._settings())}
 
     def due_count(self, channel: AlertChannel) -> int:
@@ -143,14 +143,14 @@ class Notifier:
 
     @property
     def shared_log(self) -> NotificationLog:
-        """A copy of the notification log for other gateways to `merge`, keyed by alert ID.
+        """A copy of the notification log for other gateways to merge, keyed by alert ID.
 
-        Alerts about this process (`OWN_KINDS`) are left out, because each gateway sends its own.
+        Alerts about this process itself are left out, because each gateway sends its own.
         """
         return {key: entry for key, entry in self._entries.items() if entry.kind not in OWN_KINDS}
 
     def merge(self, other: NotificationLog) -> None:
-        """Merge another gateway's `shared_log` into the notification log, so that its deliveries are not repeated."""
+        """Merge in another gateway's notification log, so that its deliveries are not repeated."""
         shared = {key: entry for key, entry in other.items() if entry.kind not in OWN_KINDS}
         self._replace(notification_log.merge_logs(self._entries, shared))
 
@@ -162,12 +162,12 @@ class Notifier:
         self._replace({key: notification_log.with_time_shift(entry, by_ns) for key, entry in self._entries.items()})
 
     def update(self, source: ClusterSource, alerts: Alerts, changed: Collection[Alert]) -> None:
-        """Bring the notification log up to date, so that `run` delivers what is due. Call this once per check.
+        """Queue notifications for background delivery. Call this once per alert check.
 
         Args:
             source: The cluster that was checked.
-            alerts: The alert state returned by `check_alerts`.
-            changed: The changed alerts returned by `check_alerts`.
+            alerts: The cluster's alerts after the check.
+            changed: The alerts that fired, escalated or were resolved in the check.
         """
         settings = self._settings()
         config = source.config

@@ -6,9 +6,9 @@ kind and subject, and delays are counted in alert checks (about one per second).
 One recorder holds the lease to send alerts, and logs changes as soon as it sees them. The others are standbys, which
 log a change only if it is still missing after a delay.
 
-When the lease holder sees an alert end, it resolves the alert immediately. Every recorder does the same for its
-`OWN_KINDS`. In all other cases, a recorder must first propose the resolution. Any recorder that still sees the problem
-can then object. If a problem persists after its alert was resolved, it gets a new alert.
+When the lease holder sees an alert end, it resolves the alert immediately. Every recorder does the same for alerts
+about its own process. In all other cases, a recorder must first propose the resolution. Any recorder that still sees
+the problem can then object. If a problem persists after its alert was resolved, it gets a new alert.
 
 Recorders also log the end of each problem within an alert, so that a recurrence can be announced.
 """
@@ -60,7 +60,7 @@ class AlertCheck:
         cluster: The cluster's name.
         environment: The cluster's label, such as PROD, or "".
         state: The state that was checked.
-        alerts: The alert state returned by `check_alerts`.
+        alerts: The cluster's alerts after the check.
         changed: The alerts that fired, escalated or were resolved in this check.
         wanted: The active alerts that the settings currently allow to be sent.
         channels: The configured channels.
@@ -81,7 +81,7 @@ class AlertCheck:
     def decides(self, kind: AlertKind) -> bool:
         """Return whether this recorder is responsible for sending alerts of this kind.
 
-        Every recorder is responsible for its `OWN_KINDS`. The lease holder is responsible for all other kinds.
+        Each recorder sends the alerts about its own process. The recorder that holds the lease sends all others.
         """
         return self.has_lease or kind in OWN_KINDS
 
@@ -104,7 +104,7 @@ class AlertCheck:
     def as_logged(self, alert: Alert) -> Alert:
         """Return the alert as it is written to the notification log.
 
-        If only a standby recorder loses contact with a server, the cluster may be fine. A standby's `observer_lost`
+        If only a standby recorder loses contact with a server, the cluster may be fine. A standby's lost-contact
         alert is therefore rewritten as a warning about its own connection. Other alerts are unchanged.
         """
         if self.has_lease or alert.kind != "observer_lost":
@@ -124,7 +124,7 @@ class Reconciler:
 
     def __init__(self) -> None:
         self._numbers: dict[str, int] = {}
-        """Mapping from the ID of each unresolved log entry to the `Alert.number` of the corresponding local alert."""
+        """The sequence number of the local alert for each unresolved log entry, keyed by entry ID."""
         self._entered: dict[AlertKey, Alert] = {}
         """Snapshot of each active alert from when its log entry was last open. Used to detect later changes."""
         self._announcements: dict[str, dict[tuple[int, AlertProblem], str]] = {}
@@ -144,7 +144,7 @@ class Reconciler:
     def reconcile(self, log: NotificationLog, check: AlertCheck) -> NotificationLog:
         """Return a new notification log, with entries added, updated and resolved according to a check's alerts.
 
-        Call this exactly once per `check_alerts`, because delays are measured in calls. `log` is not modified, and
+        Call this exactly once per alert check, because delays are measured in calls. `log` is not modified, and
         nothing is sent or saved.
         """
         self._previous_counts = self._counts
@@ -201,9 +201,9 @@ class Reconciler:
     def _is_new(self, alert: Alert, check: AlertCheck) -> bool:
         """Return whether to create a log entry for an active alert that has no open entry.
 
-        True if the alert was never logged or has changed since it was logged. Otherwise, the alert must persist for
-        more than `LAG_CHECKS` checks. The delay is needed because another recorder might have seen the problem end
-        first and resolved the entry.
+        New and changed alerts qualify immediately. An unchanged alert is logged again only if it outlasts the maximum
+        lag between recorders (`LAG_CHECKS`). Another recorder may have seen the problem end first and resolved the
+        entry.
         """
         entered = self._entered.get(alert.key)
         if entered is None or (entered.severity, entered.troubles) != (alert.severity, alert.troubles):

@@ -30,7 +30,7 @@ PAST_OUTAGE: Final = "past outage"
 
 
 class Urgency(NamedTuple):
-    """An incident's problems and their severity as of the last tick.
+    """An incident's problems and their severity as of the last evaluation tick.
 
     Attributes:
         severity: The highest sustained severity, or NOTICE if no problem has persisted long enough.
@@ -49,8 +49,8 @@ def find_urgency(incident: Incident, now_ns: EpochNs) -> Urgency:
 
     Args:
         incident: An open incident.
-        now_ns: The exact time of the last tick. Only problems detected at that tick count, plus any earlier outages
-            that were never announced.
+        now_ns: The exact time of the last evaluation tick. Only problems detected at that tick count, plus any earlier
+            outages that were never announced.
     """
     troubles = _spans_by_problem(incident)
     slow_for_s = _FAILING_FOR_S if incident.has_failed_writes and len(troubles) == 1 else SLOW_FOR_S
@@ -174,13 +174,13 @@ def _severity(spans: Sequence[FindingSpan]) -> Severity:
 
 
 def _is_sustained(spans: Sequence[FindingSpan]) -> bool:
-    """Return whether the spans of any one node add up to `FOR_S`."""
+    """Return whether a problem has lasted long enough to alert on (`FOR_S`), in total, on any one node."""
     nodes = {span.node for span in spans}
     return any(sum(span.held_s for span in spans if span.node == node) >= FOR_S for node in nodes)
 
 
 def _is_slow_for(spans: Sequence[FindingSpan], for_s: int, now_ns: int) -> bool:
-    """Return whether the spans cover at least half of the last `2 * for_s` seconds."""
+    """Return whether the periods of slowness cover at least half of the last `2 * for_s` seconds."""
     first_ns = now_ns - 2 * for_s * NS
     periods = ((max(first_ns, span.last_ns - round(span.held_s * NS)), span.until_ns) for span in spans)
     return covered_ns(periods) >= for_s * NS

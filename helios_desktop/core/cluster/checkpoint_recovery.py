@@ -1,8 +1,8 @@
 """Rebuild the cluster state from an incompatible or inconsistent checkpoint.
 
-Partial recordings and recorder streams start in the middle of a run, so data that a server reports only once, such as
-its type and member list, exists only in the checkpoint. Another version's derived state may be unusable, but each
-reported value is stored with its source observation, and those observations can be replayed.
+Partial recordings and recorder streams start in the middle of a monitoring run, so data that a server reports only
+once, such as its type and member list, exists only in the checkpoint. Another version's derived state may be unusable,
+but each reported value is stored with its source observation, and those observations can be replayed.
 
 All versions must therefore keep the `now_ns` and `observers` state fields, and each observer's `source`.
 
@@ -61,7 +61,7 @@ def restore_checked(stored: bytes, fold_version: int) -> ClusterState:
 
     Args:
         stored: The checkpoint, from `checkpoint.store`.
-        fold_version: The `FOLD_VERSION` that wrote the checkpoint. If another version's checkpoint cannot be decoded,
+        fold_version: The reducer version that wrote the checkpoint. If another version's checkpoint cannot be decoded,
             the state is rebuilt from the observations embedded in it.
 
     Raises:

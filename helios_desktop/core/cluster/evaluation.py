@@ -1,7 +1,7 @@
 """Evaluate cluster health and emit events when it changes.
 
 The steps run in this order, each depending only on earlier ones: evidence, leadership, reachability, writes, rule
-findings, headline and (on ticks) incidents. All steps are skipped while the cached evaluation is valid; see
+findings, headline and (on clock ticks) incidents. All steps are skipped while the cached evaluation is valid; see
 `health_cache.py`.
 """
 
@@ -78,8 +78,8 @@ def after_report(
 
     Args:
         state: The cluster state, already containing `after`.
-        before: The observer before the observation.
-        after: The observer with the new report.
+        before: The server's state before the report.
+        after: The server's state after the report.
         observation: The observation that changed the report.
 
     Returns:
@@ -175,11 +175,10 @@ def _trigger_fields(observer: ObserverState) -> tuple[object, ...]:
 
 
 def _with_earliest_time(event: Event, observer: ObserverState) -> Event:
-    """Return the event with its earliest possible time (`after_ns`) corrected for delivery delay.
+    """Return the event with its earliest possible time corrected for delivery delay.
 
-    A change may have happened while the server's previous status was still in transit. If `after_ns` is the arrival
-    time of that status, it is therefore replaced with the earliest time at which the server could have generated the
-    status. Otherwise, the event is unchanged.
+    A change may have happened while the server's previous status was in transit. A lower bound based on that status's
+    arrival is therefore moved back to the earliest time that the status could have been generated.
     """
     status = observer.report.status
     if status is None or event.after_ns != status.at_ns:
@@ -202,8 +201,8 @@ def _with_restart(state: ClusterState, restart: MemberChange) -> ClusterState:
 def reset_cluster(state: ClusterState) -> ClusterState:
     """Return the state without its term, members, write history, member changes and data losses.
 
-    Call this when the cluster has been replaced by a different one. Observers, leaderships, outages and incidents are
-    preserved.
+    Call this when the cluster has been replaced by a different one. Per-server state, leadership history, outages and
+    incidents are preserved.
     """
     return replace(
         state,
@@ -395,9 +394,10 @@ def _apply_rules(context: RuleContext) -> list[Finding]:
 def _explains(rule: Rule, context: RuleContext, node: str) -> bool:
     """Return whether a finding from `rule` explains the problem with `node`, so lower-priority causes are skipped.
 
-    It does, with two exceptions. A recurring pattern does not explain a member that is unreachable or partitioned,
-    because each individual failure must still be recorded. Planned maintenance explains only members that are
-    unreachable or partitioned.
+    Any finding does, with two exceptions:
+
+    - Planned maintenance applies only to unreachable or partitioned members.
+    - A recurring pattern never applies to such members, because each failure must still be recorded.
     """
     is_lost = node in context.members and context.members[node].is_lost
     return not rule.is_pattern if is_lost else not rule.is_planned
@@ -465,10 +465,9 @@ def _tolerance(
 
 
 def _reasons(findings: Sequence[Finding], members: Iterable[MemberHealth]) -> tuple[Reason, ...]:
-    """Collect the reasons for the cluster's health level from the rules' findings and the members, most severe first.
+    """Collect the reasons for the cluster's health level, most severe first.
 
-    The reason attached to an unreachable or partitioned member is omitted if a finding already reports a problem with
-    that member.
+    An unreachable or partitioned member is not listed separately if a rule has already reported a problem with it.
     """
     reasons = []
     explained_nodes: set[str] = set()
@@ -568,7 +567,7 @@ def _is_leader_unconfirmed(state: ClusterState, old: LeadershipSpan, new: Leader
     Such a leader could have been elected long before these members reported it. All of the following must hold:
 
     - The new leader does not itself report the leader role.
-    - The latest outage is not proved for the whole cluster.
+    - The latest outage is not confirmed for the whole cluster.
     - That outage lasted beyond the old leader's election, or that election was not observed.
     """
     observers = state.observers.values()

@@ -164,7 +164,7 @@ def headline_incident(state: ClusterState, health: ClusterHealth) -> Incident | 
 def headline_covers(health: ClusterHealth, incident: Incident) -> bool:
     """Return whether the cluster's health headline already describes every fault in `incident`.
 
-    The headline describes the first of `health.findings`. Each fault must have the same cause as that finding, and
+    The headline describes the most important finding. Each fault must have the same cause as that finding, and
     concern one of its nodes or the whole cluster. A headline about an unresponsive quorum also covers the individual
     unresponsive nodes. The result is False for a healthy cluster.
     """
@@ -179,11 +179,12 @@ def headline_covers(health: ClusterHealth, incident: Incident) -> bool:
 
 
 def headline_since_ns(state: ClusterState, health: ClusterHealth) -> EpochNs | None:
-    """Return the start time of the fault that the headline describes.
+    """Return the start time of the fault that the health headline describes.
 
-    The time is taken from the open incident, so that the headline and the incident show the same duration. If no
-    incident has a matching fault, return `health.since_ns`. Return None if no problem was found but the reports cover
-    only part of the cluster (`health.is_partial`).
+    The time comes from the open incident, so that both show the same duration. Without a matching incident, it is the
+    time that the cluster entered its current health level.
+
+    Return None if no problem was found but the reports cover only part of the cluster.
     """
     if health.is_partial:
         return None  # the member may have held its role since long before monitoring started
@@ -240,8 +241,7 @@ def _writes_text(context: RuleContext, tolerance: int | None) -> str:
 def _may_be_ongoing(incident: Incident, context: RuleContext) -> bool:
     """Return whether the incident may still be ongoing, even though no problem is currently detected.
 
-    True if the monitor lacks the reports needed to recheck one of the incident's open findings with a severity above
-    `NOTICE`.
+    True if the monitor lacks the reports needed to recheck one of the incident's ongoing warnings or critical findings.
     """
     spans = (span for span in incident.spans if span.is_lasting and span.severity > Severity.NOTICE)
     return not all(RULES[span.cause].is_visible(context, span.node) for span in spans if span.cause in RULES)

@@ -97,12 +97,10 @@ def _connection_key(observer: ObserverState) -> tuple[object, ...]:
 def _is_routine_status(state: ClusterState, report: MemberReport) -> bool:
     """Return whether a member's latest status shows normal operation, so that health need not be re-evaluated.
 
-    In an idle cluster, the status must repeat the previous one, with the cluster's highest commit index and no
-    uncommitted or unapplied entries.
-
-    In a cluster with writes, only the commit and applied indices may differ. The member must also be keeping up: it has
-    applied entries beyond the commit indices in its earlier statuses, and has fewer than `MIN_BACKLOG` left to apply.
-    Finally, the cluster's highest commit index must have increased within `PAUSE_NS`.
+    In an idle cluster, the member must be fully caught up and its status unchanged. In a cluster with writes, only its
+    commit and applied indices may change, and the cluster must have committed recently (`PAUSE_NS`). The member must
+    also be keeping up: it has applied entries beyond its earlier commit indices, and its backlog is below
+    `MIN_BACKLOG`.
     """
     *earlier, status = report.statuses
     highest = state.writes.highest
@@ -126,7 +124,7 @@ def is_valid(state: ClusterState) -> bool:
 
     It cannot if a change has invalidated it, a server's next status is overdue, or a member's report on contact with
     its peers has just expired. Unless the cluster is idle, a write must also have been observed within the last status
-    period (plus `JITTER_NS`).
+    period, allowing for jitter (`JITTER_NS`).
     """
     if state.outdated is DirtyLevel.VERDICT:
         return False

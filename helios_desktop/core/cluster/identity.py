@@ -26,7 +26,7 @@ _SIMULATED: Final = "simulated\t"
 
 
 class IdentityCheck(NamedTuple):
-    """The reducer's inputs after `check_cluster` has determined which cluster a report belongs to.
+    """Result of checking which cluster a report belongs to.
 
     Attributes:
         state: The cluster state to continue with.
@@ -48,7 +48,7 @@ def check_cluster(
 
     Args:
         state: The state before the observation.
-        before: The observer of `observation` in that state.
+        before: The reporting server's entry in that state.
         parsed: The parsed observation.
         observation: An observation from a server.
     """
@@ -81,9 +81,8 @@ def check_cluster(
 def _by_cluster_id(result: IdentityCheck, observation: Observation) -> IdentityCheck:
     """Mark the reporting server as part of a different cluster if its cluster ID differs from the active servers' ID.
 
-    The mark is `ObserverState.other_cluster`. The cluster that responded first is the one to monitor. The number of
-    servers in each cluster is not compared, because the monitor automatically connects to all members of that first
-    cluster.
+    The cluster that responded first is the one to monitor. The number of servers in each cluster is not compared,
+    because the monitor automatically connects to all members of that first cluster.
     """
     state, before, parsed, _events = result
     cluster_ids = set()
@@ -138,7 +137,7 @@ def _by_members(result: IdentityCheck, observation: Observation, *, is_simulated
 
 
 def _our_lists(state: ClusterState) -> dict[str, frozenset[str]]:
-    """Return the member lists of the current cluster's gateways, keyed by observer name.
+    """Return the member lists of the current cluster's gateways, keyed by gateway name.
 
     Gateways that are down are included. Otherwise, a gateway from another cluster could make the monitor switch to that
     cluster during an outage.
@@ -161,7 +160,7 @@ def _switch_cluster(
 ) -> IdentityCheck:
     """Switch to the cluster of the `new` gateways, and mark the `old` gateways as belonging to a different cluster.
 
-    `old` maps observer names to member lists.
+    `old` maps gateway names to member lists.
     """
     state, before, parsed, events = result
     changed = dict(new)

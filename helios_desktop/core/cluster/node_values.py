@@ -1,4 +1,4 @@
-"""The table of values displayed for a node, shared by the node cards, the side panel and `status`."""
+"""The table of values displayed for a node, shared by the node cards, the side panel and the `status` command."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -100,7 +100,7 @@ class NodeValue(Generic[T]):
         return self.topic is not None and off_since_ns(context.state, self.topic) is not None
 
     def text(self, context: NodeContext) -> str:
-        """Return the formatted value, `UNKNOWN` or `TURNED_OFF`."""
+        """Return the formatted value, or a placeholder if it is unknown (`UNKNOWN`) or unsubscribed (`TURNED_OFF`)."""
         if self.is_off(context):
             return TURNED_OFF
         value = self.read(context)
@@ -115,7 +115,7 @@ class NodeValue(Generic[T]):
 
 
 def reported_role(observer: ObserverState) -> str:
-    """Return the role that the observer's node last reported, such as `Follower`, or "" if unknown."""
+    """Return the role that a server's node last reported, such as `Follower`, or "" if unknown."""
     role = observer.report.role
     if role is None or role.value is Role.UNKNOWN:
         return observer.report.other_role

@@ -22,7 +22,7 @@ _SOURCE: Final = "last run"
 
 
 def last_seen_in(state: ClusterState) -> LastSeen | None:
-    """Summarize a run's final state (members, leader and start times) for `first_tick`.
+    """Summarize a monitoring run's final members, leader and start times, so that the next run can detect changes.
 
     Returns:
         The summary. A run that never received a member list passes on the previous run's summary, if any. A simulated
@@ -73,15 +73,15 @@ def first_tick(at_ns: EpochNs, seen: LastSeen) -> Observation:
 def compare_with_last_run(
     state: ClusterState, events: Sequence[Event], observation: Observation
 ) -> tuple[ClusterState, tuple[Event, ...]]:
-    """Append events for changes since the previous run. Each value in `state.last_seen` is compared only once.
+    """Append events for changes since the previous monitoring run. Each remembered value is compared only once.
 
     Args:
         state: The state after the observation.
         events: The events found for the observation so far.
-        observation: Any observation. A `first_tick` supplies the previous run's summary.
+        observation: Any observation. The clock tick that starts a run supplies the previous run's summary.
 
     Returns:
-        The state, with the compared values removed from `last_seen`, and `events` followed by the new events.
+        The state, with the compared values removed from that summary, and `events` followed by the new events.
     """
     is_tick = observation.kind is Kind.TICK
     seen = state.last_seen
@@ -121,7 +121,7 @@ def compare_with_last_run(
 
 
 def _compare_at_tick(state: ClusterState, seen: LastSeen, observation: Observation) -> tuple[LastSeen, list[Event]]:
-    """Compare the current term, members and start times with the previous run's values in `seen`.
+    """Compare the current term, members and start times with the previous monitoring run's values in `seen`.
 
     Returns:
         A copy of `seen` without the values that have now been compared, and an event for each change.
@@ -185,9 +185,8 @@ def _start_times(state: ClusterState) -> dict[str, int]:
 def _first_leader(seen: LastSeen, event: Event, new: LeaderChange) -> Event:
     """Turn a monitoring run's first leader event into a leader change if an election happened since the previous run.
 
-    An election is inferred from a higher term or, if either term is unknown, from a different leader. The previous
-    run's leader then becomes the event's `old_leader`. An event that already has an earliest time (`after_ns`) is
-    returned unchanged.
+    An election is inferred from a higher term or, if either term is unknown, from a different leader. An event whose
+    earliest possible time is already known is returned unchanged.
     """
     is_elected = seen.term < new.term if seen.term and new.term else seen.leader != new.new_leader
     if not is_elected or event.after_ns is not None:
@@ -214,7 +213,7 @@ def has_waited(state: ClusterState, observer: ObserverState) -> bool:
 
 
 def _member_list_source(state: ClusterState) -> ObserverState | None:
-    """Return a server whose member list is current enough to compare with the previous run's list.
+    """Return a server whose member list is current enough to compare with the previous monitoring run's list.
 
     A follower's list may be outdated, so it is used only after the leader has had time to report. Return None if no
     server qualifies yet, or if a server hides the member list.

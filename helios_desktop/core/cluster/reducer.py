@@ -77,7 +77,8 @@ ReducerResult = tuple[ClusterState, tuple[Event, ...]]
 class _Update(NamedTuple):
     """Intermediate result passed between the reducer's stages.
 
-    `before` and `after` are the observer before and after the observation. `state` still contains `before`.
+    `before` and `after` are the reporting server's state before and after the observation. `state` still contains
+    `before`.
     """
 
     state: ClusterState
@@ -109,7 +110,8 @@ def apply_observation(state: ClusterState, observation: Observation) -> ReducerR
 
     Args:
         state: The state after the previous observation; `ClusterState()` for the first.
-        observation: The next observation. Incidents open and close only on ticks, which should arrive once per second.
+        observation: The next observation. Incidents open and close only on clock ticks, which should arrive once per
+            second.
 
     Returns:
         The new state and the resulting events. A message's own event precedes any events inferred from it.
@@ -247,7 +249,7 @@ def _deduplicate(update: _Update) -> tuple[list[Event], list[Event], str]:
 
 
 def _update_health(state: ClusterState, update: _Update) -> tuple[ClusterState, list[Event]]:
-    """Re-evaluate health if the observation may have changed it. `state` already contains the updated observer."""
+    """Re-evaluate health if the observation may have changed it. `state` already contains the server's update."""
     old, before, after, parsed, _change, observation = update
     if not state.has_peer_reports and after.report.reports_on_peers:
         state = replace(state, has_peer_reports=True)
@@ -285,8 +287,8 @@ def _update_health(state: ClusterState, update: _Update) -> tuple[ClusterState, 
 def _is_log_import(state: ClusterState, observation: Observation, change: ConnectionChange | None) -> bool:
     """Return whether an observation was imported from etcd logs, which this version ignores.
 
-    Before 0.9.0, a live recording could start with such an import. The import's end marker, a `Phase.CLOSED` change
-    that names no source, counts as part of the import.
+    Before 0.9.0, a live recording could start with such an import. The import's end marker, a "connection closed"
+    record that names no source, counts as part of the import.
     """
     if change is None:
         return observation.kind is Kind.LOG
@@ -294,7 +296,7 @@ def _is_log_import(state: ClusterState, observation: Observation, change: Connec
 
 
 def _remove_observer(state: ClusterState, change: ConnectionChange, observation: Observation) -> ReducerResult:
-    """Remove the observer for an address that the user deleted. Membership and open incidents are unaffected."""
+    """Stop tracking a server whose address the user deleted. Membership and open incidents are unaffected."""
     observer = _observer(state, observation.observer, change.source)
     events = _connection_events(state, observer, change, observation)
     gaps, ended_gap = end_gap(state.gaps, state.now_ns, observer.name, "disconnected")
@@ -311,7 +313,7 @@ def _remove_observer(state: ClusterState, change: ConnectionChange, observation:
 
 
 def _evict_observer_if_full(state: ClusterState, observer: str) -> ClusterState:
-    """Make space for a new server if `MAX_OBSERVERS` are tracked, by evicting the one whose connection closed first.
+    """Make space for a new server at the limit (`MAX_OBSERVERS`), by evicting the one whose connection closed first.
 
     Membership changes would otherwise add servers without bound.
     """
@@ -437,8 +439,8 @@ def _connection_events(
 def _track_events(state: ClusterState, events: list[Event], observer_name: str, missing: str) -> ReducerResult:
     """Remember events for deduplication, and update the server's change counters.
 
-    `inferred` counts the changes that the monitor deduced from reports. `confirmed` counts the inferred changes that
-    the server later announced itself.
+    The counters track how many changes the monitor inferred from reports, and how many of those the server later
+    announced itself.
     """
     state = remember_events(state, events, missing)
 
@@ -461,7 +463,7 @@ def _track_events(state: ClusterState, events: list[Event], observer_name: str, 
 
 
 def _apply_missed_tick(state: ClusterState, last_ns: int, observation: Observation) -> ReducerResult:
-    """Evaluate the reports that arrived between the last tick and a suspension of the monitor.
+    """Evaluate the reports that arrived between the last clock tick and a suspension of the monitor.
 
     By the first tick after the suspension, these reports have expired and would never be evaluated. Health is therefore
     evaluated as of `last_ns`, the time of the previous observation.
@@ -509,9 +511,9 @@ def _apply_tick(state: ClusterState, observation: Observation) -> ReducerResult:
 
 
 def _node_of(state: ClusterState, observer: ObserverState) -> str:
-    """Return the ID of the node that an observer reports on, or "" if unknown.
+    """Return the ID of the node that a server reports on, or "" if unknown.
 
-    Before the first status, the observer's name (the `?node=` parameter of its URL) is used if it is a member ID.
+    Before the first status, the server's name (the `?node=` parameter of its URL) is used if it is a member ID.
     """
     if observer.node is not None:
         return observer.node

@@ -1,6 +1,6 @@
 """Immutable data types that make up the cluster state.
 
-Reported values are stored per observer, along with their source observation, and merged into a cluster-wide view.
+Reported values are stored per server, along with their source observation, and merged into a cluster-wide view.
 `reducer.py` derives each state from the previous state and an observation. Unchanged parts keep their object identity,
 so widgets can detect changes with `is`.
 
@@ -73,10 +73,10 @@ class TopicState(Struct, frozen=True, gc=False):
 
 
 class RateSample(Struct, frozen=True, gc=False):
-    """The cumulative message counts of one server at a tick, from which rates are computed.
+    """The cumulative message counts of one server at one moment, from which rates are computed.
 
     Attributes:
-        at_ns: The time of the tick.
+        at_ns: The time of the sample.
         counts: One count per topic, in the order of `Topic`.
     """
 
@@ -160,7 +160,7 @@ class MessageCounters(Struct, frozen=True, gc=False):
 class ConnectionState(Struct, frozen=True, gc=False):
     """The monitor's connection to one server.
 
-    The fields from `phase` to `token_expires_at_ns` are copied from the `ConnectionChange` in `changed`.
+    The fields from `phase` to `token_expires_at_ns` describe the most recent connection change.
 
     Attributes:
         detail: Error message from the OS or the server with secrets redacted, or "".
@@ -179,9 +179,9 @@ class ConnectionState(Struct, frozen=True, gc=False):
     since_ns: EpochNs | None = None
     """Start time of the current phase. A new cause or attempt within the phase does not reset it."""
     opened_ns: EpochNs | None = None
-    """Time at which the connection became live, or None if the phase is not in `CONNECTED`."""
+    """Time at which the connection became live, or None if not connected."""
     epoch: int = 0
-    """The `Observation.epoch` of the last observation."""
+    """Number of the connection that delivered the last observation, starting at 1. 0 before the first connection."""
     failure: Cause = Cause.NONE
     """Cause of the last failure, retained during retries. `UNREACHABLE` if a proxy cannot reach the server."""
     lost_ns: EpochNs | None = None
@@ -208,7 +208,7 @@ class Traffic(Struct, frozen=True, gc=False):
     topics: Mapping[Topic, TopicState] = MappingProxyType({topic: TopicState() for topic in Topic})
     """Subscription state by topic. Always contains every topic, in `Topic` order."""
     rate_samples: tuple[RateSample, ...] = ()
-    """Message counts at recent ticks, oldest first."""
+    """Recent snapshots of the message counts, oldest first, from which rates are computed."""
     rtt_ns: DurationNs | None = None
     """The round trip time of the last ping."""
     clock_offset_ns: OffsetNs | None = None
@@ -225,16 +225,16 @@ class Traffic(Struct, frozen=True, gc=False):
 
 
 class Freshness(Struct, frozen=True, gc=False):
-    """Timeliness of a server's status messages. Each new status clears `is_stale` and `is_silent`."""
+    """Timeliness of a server's status messages."""
 
     last_status_ns: EpochNs | None = None
     """Arrival time of the last status, if any."""
     steady_ns: EpochNs | None = None
     """Start of the current streak of on-time statuses, or None before the first status."""
     is_stale: bool = True
-    """True if the last status is older than `ObserverState.stale_after_ns`, or if this connection has had none."""
+    """True if the last status is too old (`ObserverState.stale_after_ns`), or if this connection has had none."""
     is_silent: bool = False
-    """Whether the server's statuses were reported missing (`status_timeout`), with no `status_resumed` event since."""
+    """Whether the monitor has reported the server's statuses as missing, and none has arrived since."""
 
 
 class IntervalMean(Struct, frozen=True, gc=False):
@@ -307,7 +307,10 @@ class ObserverState(Struct, frozen=True, gc=False):
     """
     status_clock: SenderClock = SenderClock()
     metrics_clock: SenderClock = SenderClock()
-    """Transit delay estimate for metrics. Separate from `status_clock`, as timestamps may differ by message type."""
+    """Transit delay estimate for metrics.
+
+    Separate from the one for statuses, as timestamps may differ by message type.
+    """
     resent_ns: EpochNs = 0
     """Arrival time of the last metrics message that the gateway marked as resent, or 0 if there was none.
 
@@ -446,7 +449,7 @@ class NodeState(Struct, frozen=True, gc=False):
     Attributes:
         id: The member's name.
         address: The address from the member list, or "" if unknown.
-        member_id: See `ListedMember.member_id`.
+        member_id: The ID used by the cluster's own tools, if it differs from `id`.
         term: The member's own term.
         commit_index: The commit index in the member's last status.
         last_applied: The applied index in that status.
@@ -507,12 +510,12 @@ class NoDataSpan(Struct, frozen=True, gc=False):
 
 
 class RoleSpan(Struct, frozen=True, gc=False):
-    """A period in which a member's role, term and reachability stayed the same. The member's next span ends it.
+    """A period in which a member's role, term and reachability stayed the same. It lasts until the next one starts.
 
     Attributes:
         role: The member's role, or None if the node was not a member.
         term: The member's own term, or None if unknown.
-        reachability: The member's `MemberHealth.reachability` during the period.
+        reachability: The member's reachability from its peers during the period.
     """
 
     role: Role | None
@@ -542,7 +545,7 @@ class PendingEvent(Struct, frozen=True, gc=False):
 
 
 class WriteProgress(Struct, frozen=True, gc=False):
-    """Observed increase in the commit index or revision (`MemberStatus.progress`), confirming that writes happened.
+    """Observed increase in the commit index or revision, confirming that writes happened.
 
     Attributes:
         term: The term of the writes, or 0 if unknown.
@@ -561,8 +564,7 @@ class WriteHistory(Struct, frozen=True, gc=False):
     """Recent write activity of the cluster.
 
     Attributes:
-        highest: Highest commit index or revision (`MemberStatus.progress`) of any member, with the status that first
-            reported it.
+        highest: Highest commit index or revision of any member, with the status that first reported it.
         advances: Recent increases in `highest`, oldest first. Stored as "rises" in checkpoints.
         since_ns: Start of the period in which the monitor cannot have missed a write. Moves forward whenever a status
             shows writes whose time is unknown, as after a reconnect.
@@ -618,7 +620,7 @@ class MemberChange(Struct, frozen=True, gc=False):
 
 
 class LastSeen(Struct, frozen=True, gc=False):
-    """Summary of a previous run's final state, used by `compare_with_last_run` to detect changes between runs.
+    """Summary of a previous monitoring run's final state, used to detect changes between runs.
 
     Attributes:
         at_ns: The arrival time of the run's last report, in nanoseconds since the Unix epoch.
@@ -627,7 +629,7 @@ class LastSeen(Struct, frozen=True, gc=False):
         term: The term of that leader, if known.
         commit_index: The highest reported commit index, or 0 if unknown.
         started_ns: Process start times, by member name.
-        nodes_by_server: Mapping from `ObserverState.name` to that server's member ID, including removed members.
+        nodes_by_server: Mapping from each server's name to its member ID, including removed members.
         colour_slots: Each member's colour assignment, so that members keep their colours in the next run.
     """
 
@@ -665,11 +667,12 @@ class ClusterState(Struct, frozen=True, gc=False):
         observers: Monitored servers by name, in order of first appearance.
         members: Members by ID, sorted. `nodes` and `health.members` have one entry per member.
         nodes: Last known statistics by member ID.
-        health: Health as of the last tick or role change. Use `assess` to also check for staleness.
+        health: Health as of the last clock tick or role change. Use `assess` to also check for staleness.
         term: Highest term reported by any member. For display, use `health.term`.
         has_peer_reports: Whether any server has reported its peers' reachability. Without such reports,
             `unresponsive.py` infers failures from servers that stop responding to the monitor.
-        mixes_simulation: Whether a simulation has replaced a real cluster seen in this run or an earlier one.
+        mixes_simulation: Whether a simulation has replaced a real cluster seen in this monitoring run or an earlier
+            one.
         writes: Recent write activity.
         leaderships: Periods with a known leader.
         outages: Periods in which writes were interrupted.
@@ -682,7 +685,7 @@ class ClusterState(Struct, frozen=True, gc=False):
         data_losses: Suspected and confirmed data losses in the last few minutes.
         open_incidents: Unresolved incidents.
         resolved_ns: End time of the last closed incident that affected health. Later incidents cannot start earlier.
-        recent_findings: Latest finding per rule and member, used by `RuleContext.recent`.
+        recent_findings: Latest finding per rule and member, so that rules can check whether they fired recently.
         last_tick: Most recent tick, if any. Ticks arrive once per second, so a gap means that the monitor was
             suspended.
         logged_until_ns: End of the history imported from etcd logs. Only set in recordings from before 0.9.0.
@@ -692,7 +695,7 @@ class ClusterState(Struct, frozen=True, gc=False):
         outdated: Scope of the recomputation needed at the next health evaluation.
         withdrawn_outages: Suspected outages recently removed from `outages` for lack of evidence, kept in case evidence
             arrives later. See `unconfirmed_outages.py`.
-        earlier_nodes: The previous run's `LastSeen.nodes_by_server`, used to identify servers that are offline.
+        earlier_nodes: Member IDs by server name from the previous run, used to identify servers that are offline.
         colour_slots: Colour assignments of current and recently removed members. Access them via `all_colour_slots`.
     """
 
@@ -758,10 +761,10 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def source(self) -> str:
-        """The cluster type, as a key of `SOURCES`.
+        """The cluster type, such as Helios or etcd, as a key of `SOURCES`.
 
-        A Helios gateway may relay observations from another type of cluster, such as etcd. The result is therefore
-        `HELIOS_SOURCE` only if no observer has a different source.
+        A Helios gateway may relay observations from another type of cluster, so the result is Helios only if no server
+        has a different type.
         """
         sources = (observer.source for observer in self.observers.values())
         return next((source for source in sources if source != HELIOS_SOURCE), HELIOS_SOURCE)
@@ -796,7 +799,7 @@ class ClusterState(Struct, frozen=True, gc=False):
         return self.members if self.members or self.last_seen is None else self.last_seen.members
 
     def last_known_node(self, observer: ObserverState) -> str | None:
-        """Return the ID of the node that a server reported on, in this run or an earlier one.
+        """Return the ID of the node that a server reported on, in this monitoring run or an earlier one.
 
         Return None if the node is unknown, or if the server belongs to another cluster.
         """
@@ -807,7 +810,7 @@ class ClusterState(Struct, frozen=True, gc=False):
         return observer.node or self.earlier_nodes.get(observer.name)
 
     def is_removed(self, observer: ObserverState) -> bool:
-        """Return whether the observer's node is a former member, from this run or an earlier one."""
+        """Return whether a server's node is a former member, from this monitoring run or an earlier one."""
         node = self.last_known_node(observer)
         if node in self.members or not self.last_known_members:
             return False
@@ -818,8 +821,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     def role_text(self, role: Role) -> str:
         """Return a role's display name in lower case.
 
-        `Role.CANDIDATE` is displayed as "leaderless" if the servers do not report that role explicitly
-        (`Capabilities.reports_candidates`).
+        `Role.CANDIDATE` is displayed as "leaderless" if the servers do not report that role explicitly.
         """
         return next(
             (observer.capabilities.role_text(role) for observer in self.observers.values() if observer.node), role.value
@@ -846,7 +848,7 @@ def assess(state: ClusterState, now_ns: EpochNs | None = None) -> ClusterHealth:
 
     Args:
         state: The cluster's state.
-        now_ns: The current time, for `is_state_old`, or None to skip the check.
+        now_ns: The current time, or None to skip the staleness check.
     """
     if now_ns is None or not state.members or not is_state_old(state, now_ns):
         return state.health
@@ -856,7 +858,7 @@ def assess(state: ClusterState, now_ns: EpochNs | None = None) -> ClusterHealth:
 def is_state_old(state: ClusterState, now_ns: EpochNs) -> bool:
     """Return whether the cluster state is too old to be shown as current.
 
-    True if, at `now_ns`, more than `STALE_AFTER_NS` has passed since the last observation or clock tick.
+    True if, at `now_ns`, the last observation or clock tick is older than the staleness limit (`STALE_AFTER_NS`).
     """
     return now_ns - state.now_ns > STALE_AFTER_NS
 

@@ -52,8 +52,8 @@ class ClusterConfig:
         colour: The label's colour as `#rrggbb`, or "" for the default.
         topics: The topics to subscribe to.
         tls: The certificates and verification settings.
-        is_insecure_once: Whether `tls.skips_verify` or `allows_plain_text` was set on the command line, and so must not
-            be restored on the next launch.
+        is_insecure_once: Whether the command line disabled TLS verification or allowed unencrypted secrets. These
+            settings must then not be restored on the next launch.
         allows_plain_text: Whether secrets may be sent unencrypted to another machine.
         opaque_token_life_s: The assumed lifetime of tokens that carry no expiry time.
         follows_members: Whether to open one session per member with `?node=`, including members added later. Only the
@@ -121,7 +121,7 @@ class ClusterConfig:
         Every connection obtains its credentials through this method.
 
         Raises:
-            CallError: The server is outside the scope (`Cause.UNAPPROVED`).
+            CallError: The server is not approved (`Cause.UNAPPROVED`).
         """
         if not self.is_approved(address):
             raise CallError(Failure(Cause.UNAPPROVED, "; ".join(self.scope_changes)))
@@ -149,14 +149,14 @@ class ClusterConfig:
 
     @property
     def destinations(self) -> frozenset[Destination]:
-        """The hosts of `addresses`, with their TLS settings."""
+        """The configured hosts, with their TLS settings."""
         return destinations_of(self.addresses, self.tls)
 
     @property
     def scope(self) -> Scope:
         """The destinations to which the credentials may be sent.
 
-        If the credentials have no explicit scope, this covers exactly `destinations`.
+        Defaults to the configured hosts if the credentials have no scope of their own.
         """
         return self.credentials.scope or Scope(self.destinations)
 
@@ -169,7 +169,7 @@ class ClusterConfig:
 
     @property
     def scope_changes(self) -> list[str]:
-        """A description of each `unapproved` destination."""
+        """A description of each new host or TLS change that the user must approve before a secret is sent."""
         return [self.scope.describe_change(destination) for destination in self.unapproved]
 
     def is_approved(self, address: Address) -> bool:
@@ -184,7 +184,7 @@ class ClusterConfig:
         return not self.unapproved if is_discovered else self.scope.allows(Destination.of(address, self.tls))
 
     def scoped_credentials(self, approved: Iterable[Destination] = ()) -> Credentials:
-        """Return a copy of the credentials that may only be sent to `scope` and the `approved` destinations.
+        """Return a copy of the credentials, restricted to the currently allowed destinations plus `approved`.
 
         Use this when deriving a configuration with different addresses, so that new hosts are not approved implicitly.
         """

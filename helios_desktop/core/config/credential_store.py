@@ -58,12 +58,14 @@ class CredentialStore:
         self._secrets = secrets
 
     async def load(self, cluster: SavedCluster) -> Credentials | None:
-        """Load a cluster's password and token, with their scope. A cluster whose `id` is "" has no secrets.
+        """Load a cluster's password and token, with the hosts approved to receive them.
+
+        An unsaved cluster has no secrets.
 
         Returns:
             The credentials, which are empty if the cluster has neither a username nor a token. None means that the user
             must be asked for the password, because the cluster has a username but no stored secret. No password is
-            requested for a cluster that this installation cannot connect to (`is_unsupported`).
+            requested for a cluster that this installation cannot connect to.
         """
         token = None
         password = None
@@ -113,7 +115,7 @@ class CredentialStore:
             await self._secrets.delete(cluster.id, "scope")
 
     async def update_scope(self, cluster: SavedCluster, credentials: Credentials) -> None:
-        """Store new approvals from `credentials`, and drop approvals for hosts that the cluster no longer uses.
+        """Save the newly approved hosts in `credentials`, and drop approvals for hosts that the cluster no longer uses.
 
         Nothing changes unless `credentials` are the cluster's stored secrets.
         """

@@ -212,7 +212,7 @@ class SavedClusters:
             self._save(saved_cluster)
 
     def remove(self, saved_id: str) -> FileEdit:
-        """Remove a saved cluster and the comment above it, but not its secrets. Return the edit for `restore`.
+        """Remove a saved cluster and the comment above it, but not its secrets. Return an undo record for `restore`.
 
         An unknown ID changes nothing. Raises `SavedClusterError` if `profiles.toml` is invalid or cannot be written.
         """

@@ -117,7 +117,8 @@ def find_keyring() -> Keyring | None:
 class Secrets:
     """Async keyring access for the secrets of saved clusters, with an in-memory fallback if the keyring fails.
 
-    Calls are serialized. Call `prepare` before reading `where`; the other coroutines prepare automatically.
+    Calls are serialized. The coroutines locate the keyring on first use, but the properties do not, so await
+    `prepare()` before reading them.
 
     Args:
         find: Returns the keyring, or None to keep secrets only in memory. It is called in a thread.
@@ -141,7 +142,7 @@ class Secrets:
 
     @property
     def is_persistent(self) -> bool:
-        """Whether secrets survive a restart. False before `prepare`, and after a failed write."""
+        """Whether secrets survive a restart. False until a keyring has been found, and after a failed write."""
         return self._keyring is not None and not self._has_write_failed
 
     @property
@@ -158,12 +159,12 @@ class Secrets:
         return f"{cause}: passwords and tokens are kept for this session only."
 
     async def prepare(self) -> None:
-        """Look for the keyring in a thread, if not done yet. Await this before reading `where` or `is_persistent`."""
+        """Locate the keyring in a thread, if not done yet. Await this before checking where secrets are stored."""
         async with self._lock:
             await self._prepare()
 
     async def get(self, saved_id: str, kind: SecretKind) -> str | None:
-        """Return the password or token of the cluster whose `SavedCluster.id` is `saved_id`.
+        """Return a saved cluster's password or token.
 
         This can wait about `GIVE_UP_AFTER_S` for the user to unlock the keyring.
 
@@ -220,9 +221,9 @@ class Secrets:
                 self._memory[saved_id, kind] = secret
 
     async def delete(self, saved_id: str, kind: SecretKind) -> None:
-        """Delete the password or token, if any, of the cluster whose `SavedCluster.id` is `saved_id`.
+        """Delete a saved cluster's password or token, if it exists.
 
-        This can wait about `GIVE_UP_AFTER_S` for a locked keyring. A failure calls `warn` instead of raising.
+        This can wait about `GIVE_UP_AFTER_S` for a locked keyring. A failure is reported as a warning, not raised.
         """
         async with self._lock:
             self._memory.pop((saved_id, kind), None)
@@ -239,9 +240,9 @@ class Secrets:
                 self.warn(_NOT_DELETED.format(saved_id=saved_id))
 
     async def pop_all(self, saved_id: str) -> dict[SecretKind, str]:
-        """Delete all secrets of the cluster with this `SavedCluster.id`, and return those that could be read.
+        """Delete all of a saved cluster's secrets, and return those that could be read.
 
-        This can wait for the user to unlock the keyring. A failed deletion calls `warn` instead of raising.
+        This can wait for the user to unlock the keyring. A failed deletion is reported as a warning, not raised.
         """
         removed: dict[SecretKind, str] = {}
         for kind in KINDS:

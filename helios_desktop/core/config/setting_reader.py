@@ -1,4 +1,4 @@
-"""Parse TOML settings files against a `setting_schema` declaration, and generate commented example files."""
+"""Parse and validate TOML settings files against their schema, and generate commented example files."""
 
 import textwrap
 from collections.abc import Iterator, Mapping

@@ -58,7 +58,7 @@ class Setting(Struct, frozen=True):
     def as_lines(self) -> list[str]:
         """Return TOML lines that show this setting with its default value.
 
-        `example` is shown instead if the setting is a table or its default is None.
+        The example value is shown instead if the setting is a table or its default is None.
         """
         if isinstance(self.type, inspect.DictType):
             return [f"[{'.'.join(self.path)}]", self.example]
@@ -189,7 +189,7 @@ def initial_value(of: inspect.Type) -> Any:
 
 
 def split_annotated(of: inspect.Type) -> tuple[inspect.Type, str, str, Mapping[str, Any]]:
-    """Split an annotated type into (plain type, title, help text, other `setting_info` arguments by name).
+    """Split an annotated type into (plain type, title, help text, remaining metadata by name).
 
     The last three items are empty if the type has no annotation.
     """

@@ -179,8 +179,7 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
 
         Args:
             kind: The kind of alert.
-            saved_id: The `SavedCluster.id`, or "" for a cluster that is not saved. A per-cluster setting in `clusters`
-                overrides the global `kinds` setting.
+            saved_id: The saved cluster's ID, or "" if it is not saved. A per-cluster setting overrides the global one.
         """
         return kind in self.clusters.get(saved_id, self.kinds)
 

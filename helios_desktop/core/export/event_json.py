@@ -30,7 +30,7 @@ def json_line(value: object) -> str:
 
 
 def row_record(row: Row, event: Event | None) -> dict[str, object]:
-    """Convert a timeline row to a JSON object with the same keys as `event_record`, plus `kind`.
+    """Convert a timeline row to a JSON object with the same keys as an exported event, plus `kind`.
 
     `event` is the row's underlying event, or None for rows without one, such as notes. `received_at` is the row's start
     time. The optional keys are:
@@ -115,8 +115,8 @@ def row_data(row: Row) -> dict[str, object] | None:
 def event_data(event: Event) -> tuple[Any, dict[str, Any]]:
     """Return the values of the `data` and `extra` fields of an exported event, ready to encode as JSON.
 
-    `data` is `event.body.record()`, plus `node_id` for a role change. `extra` has any other fields that
-    the gateway sent, and can be empty.
+    `data` has the documented fields of the event's type, plus `node_id` for a role change. `extra` has any other fields
+    that the gateway sent, and can be empty.
     """
     data: Any = event.body.record()
     if event.body.__class__ is StateChange and event.node:

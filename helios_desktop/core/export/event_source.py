@@ -58,7 +58,7 @@ class TimelineCache:
                 self.close()
 
     def close(self) -> None:
-        """Close the file. If a `use` block is active, the file is closed when that block exits."""
+        """Close the cached file. If it is still in use, closing is deferred until the `use()` context exits."""
         self._is_closed = True
         if self._lock.acquire(blocking=False):
             if self._opened is not None and self._opened[0] is not None:
@@ -135,8 +135,8 @@ class SourceReader:
     def observations(self) -> Iterator[Observation]:
         """Yield the raw server messages and connection changes that produced the selected rows.
 
-        Duplicates and clock ticks are omitted. If the source has a file and the query filters only by time, all
-        observations in that range are yielded. This includes those that produced no row.
+        Duplicates and the monitor's own timer ticks are omitted. If a file is filtered only by time, messages that
+        produced no row are included too.
         """
         event_filter = self.query.filter
         live = self.source.live

@@ -23,8 +23,8 @@ def graph_table(
         columns: Samples by column heading. If two samples share a timestamp, the higher value is used.
         times: Selects the time zone for timestamps. `TimeStyle.RELATIVE` is treated as local time.
         separator: A comma or a tab.
-        senders: (start time, node) pairs from `senders_of`. If given, a final "Sent by" column names the node that
-            measured each row.
+        senders: (start time, node) pairs, sorted by time in epoch seconds. If given, a final "Sent by" column names the
+            node that measured each row.
     """
     times_s = np.unique(np.concatenate([np.empty(0), *(samples.times_s for samples in columns.values())]))
     table = np.full((len(columns), len(times_s)), np.nan)

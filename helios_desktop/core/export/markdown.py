@@ -57,10 +57,10 @@ def markdown_header(reader: SourceReader, meta: ExportMetadata, zone: tzinfo | N
 
 
 def _end_states(reader: SourceReader, meta: ExportMetadata) -> Sequence[ClusterState]:
-    """Return each session's last cluster state within the exported time range.
+    """Return each monitoring session's last cluster state within the exported time range.
 
-    If the cluster is live but the range ends in the past, the states are read from the journal. Without a journal, only
-    the current state is available, so that state is returned with its health and open incidents cleared.
+    If the cluster is live but the range ends in the past, the states come from the journal. Without a journal, the
+    current state is used instead, with its health and open incidents cleared.
     """
     live = reader.source.live
     if meta.span_ns is None:

@@ -215,7 +215,7 @@ def meta_record(
     """Return the metadata as a JSON object. Times are RFC 3339 in UTC.
 
     Args:
-        meta: The result of `read_meta`.
+        meta: The export's metadata.
         counted: Counts and time range of the exported records.
         file_format: A `Format` value such as "events" or "frames", which is written under the key `format`.
         has_events: False if observations were counted instead of events.
@@ -302,8 +302,11 @@ def _filter_record(query: Query) -> dict[str, object]:
 def span_record(span: MissingSpan) -> dict[str, object]:
     """Convert an unrecorded period to a JSON object.
 
-    The keys are `since` and `until` (RFC 3339 in UTC), `reason` (`MissingSpan.reason`, not the display text) and
-    `lost` (the minimum number of missing observations; 0 if unknown).
+    The keys are:
+
+    - `since`, `until`: RFC 3339 times in UTC.
+    - `reason`: the stored reason, not its display text.
+    - `lost`: the minimum number of missing observations, or 0 if unknown.
     """
     return {
         "since": timestamp_or_none(span.since_ns),

@@ -59,7 +59,7 @@ MAX_DESCRIPTIONS: Final = 5
 """Maximum number of incidents described in full, chosen by importance."""
 MAX_ROWS: Final = 100
 _NAME_LENGTH: Final = 18
-"""Maximum name length that fits beside a lane or graph line."""
+"""Maximum length of a name that fits beside a chart row or graph line."""
 TEMPLATE: Final = "report.html.j2"
 STYLE: Final = "report.css"
 _MAX_GROUPED: Final = 10_000
@@ -226,8 +226,8 @@ def _incidents_to_describe(summary: RangeSummary, about: tuple[str, int] | None)
 def _end_state(incident: ReportedIncident) -> ClusterState:
     """Return the cluster state at the end of the incident's last recording session.
 
-    The state's `open_incidents` is cleared unless this incident is ongoing. Otherwise, an incident that was open when
-    an earlier session stopped would be described as ongoing, although monitoring had ended.
+    Unless the incident is ongoing, the state's open incidents are cleared. This keeps an incident that was still open
+    when monitoring stopped from being described as ongoing.
     """
     return incident.session.end if incident.row.is_open else replace(incident.session.end, open_incidents=())
 
@@ -321,7 +321,7 @@ def _symbol(row: Row) -> str:
 def _with_truncated_evidence(event: Event) -> Event:
     """Return a copy of the event with its raw messages truncated and deduplicated.
 
-    All messages are placed in `evidence`, and the text of `observation` is cleared.
+    The message text is kept only in the copy's evidence list.
     """
     quotes = dict.fromkeys(map(_truncated, event.evidence or (event.observation,)))
     return replace(

@@ -1,4 +1,4 @@
-"""Chart layout for the HTML report: role lanes, graphs and shaded periods on a shared time axis.
+"""Chart layout for the HTML report: per-member role timelines, graphs and shaded periods on a shared time axis.
 
 Horizontal positions are percentages of the time range, so charts scale to any width without scaling their text. Memory
 use is independent of the recording's length.
@@ -86,7 +86,7 @@ def axis_ticks(span: RangeNs, clock: TimeFormatter) -> list[AxisLabel]:
 
 @dataclass(slots=True)
 class Bar:
-    """A lane segment, or a shaded period behind the graphs.
+    """A segment of a member's state timeline (lane), or a shaded period behind the graphs.
 
     Attributes:
         kind: A `SegmentKind` for a lane segment. Shaded periods use "tint" (non-critical fault), "stop" (write outage)
@@ -115,7 +115,7 @@ def _periods(summary: RangeSummary) -> Iterator[GraphPeriod]:
 
 
 def _lane(parts: Iterable[LaneSegment], span: RangeNs, clock: TimeFormatter) -> list[Bar]:
-    """Convert lane segments to bars, keeping only the last bar of each kind at any one position."""
+    """Convert a member's state history to bars, keeping only the last bar of each kind at any one position."""
     places = {(part.kind, percent(part.since_ns, span) // _MIN_WIDTH): part for part in parts}
     return [_bar(part, span, clock) for part in places.values()]
 
@@ -212,9 +212,9 @@ class Curve:
         np.maximum.at(self._high, columns, values)
 
     def hold(self, state: SeriesLike, until_s: float) -> None:
-        """Forward-fill the columns before `until_s` from the series `state`.
+        """Forward-fill the curve's time slices before `until_s` from the series `state`.
 
-        Each column gets the value in effect at the column's start. Use this for gauges and totals, whose values remain
+        Each slice gets the value in effect at its start. Use this for gauges and totals, whose values remain
         valid between samples. A later call can overwrite the filled values.
         """
         starts_s = np.linspace(self._span[0] / NS, self._span[1] / NS, COLUMNS, endpoint=False)
@@ -226,7 +226,7 @@ class Curve:
         self._last_s = -math.inf
 
     def extremes(self) -> Samples:
-        """Return two samples for each time slice in `columns`: its minimum, then its maximum.
+        """Return two samples for each non-empty time slice: its minimum, then its maximum.
 
         Both samples are timestamped at the slice's midpoint, in seconds since the epoch.
         """
@@ -398,7 +398,7 @@ def graph(
 
     Args:
         definition: The graph definition.
-        lines: Its lines, as `Curves.graphs` yields them.
+        lines: The graph's (line, curve) pairs.
         span: Start and end of the time axis.
         colours: The colours by member name.
         during: Time range of an incident. The worst value in this range is shown beside the graph. If None, the peak of
@@ -442,7 +442,7 @@ def graph(
 def _graph_row(
     definition: GraphDefinition, lines: Lines, span: RangeNs, during: RangeNs | None, affected: tuple[str, ...]
 ) -> GraphRow:
-    """Load the curves' extremes into a `GraphRow`.
+    """Load the curves' minima and maxima into the GUI's graph model.
 
     This lets the report reuse the GUI's code for choosing the axis range and the value shown beside the graph.
     """
@@ -530,11 +530,11 @@ def chart(
     description: IncidentDescription | None,
     rows: Sequence[Row] = (),
 ) -> Chart:
-    """Lay out the lanes and graphs of a time range.
+    """Lay out the members' state timelines and the graphs for a time range.
 
     Args:
         summary: Supplies the roles, outages and gaps.
-        curves: The filled curves, whose `span` is the range of the chart.
+        curves: The loaded graph data, which also sets the chart's time range.
         clock: Formats the times.
         description: The incident whose extreme values are shown, or None for an overview.
         rows: Timeline rows that have a duration, such as faults (see `Timeline.periods`).
@@ -568,7 +568,7 @@ def chart(
 
 
 def _tints(faults: Iterable[FaultBar], span: RangeNs) -> list[Bar]:
-    """Return amber bands for non-critical faults, deduplicated by position."""
+    """Return amber background shading for non-critical faults, deduplicated by position."""
     places = {_place(bar.since_ns, bar.until_ns or span[1], span): bar for bar in faults if not bar.is_critical}
     return [Bar("tint", x=x, width=width, text="", title=bar.row.text) for (x, width), bar in places.items()]
 

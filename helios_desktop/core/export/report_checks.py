@@ -1,6 +1,6 @@
 """Report section that lists what was and was not checked, as evidence for a "no incidents" result.
 
-The list is derived from each rule's graphs, thresholds and data requirement (`Rule.can_see`).
+The list is derived from each rule's graphs, thresholds and required data.
 """
 
 import math
@@ -33,10 +33,10 @@ _DESCRIBED: Final = ("term", "commit_rate")
 The report describes these metrics in prose instead, under "Leader" and "Writes".
 """
 _MAX_WAIT_NS: Final = 7 * NS
-"""Upper limit on the grace period at the start of a session.
+"""Upper limit on the grace period at the start of a recording session.
 
-A lack of data during the grace period is not reported as a gap. The period normally equals a report's validity period
-(`valid_ns`). It is capped because `valid_ns` is very long for log sources.
+Missing data in this period is not reported as a gap. The period normally lasts as long as a server's status counts as
+current, which is very long for log sources.
 """
 _UNMEASURED: Final = "Disks, database and load were not measured."
 _CLIENTS: Final = "The clients, and the network between them and the cluster, were not observed."
@@ -86,11 +86,13 @@ class RangeChecks:
 
 
 def checked_curves(span: RangeNs, source: str) -> list[Curves]:
-    """Create an empty `Curves` for each graph checked by a source's rules, to pass to `RecordedRange.fill`.
+    """Create an empty sample collector for each graph that a source's health rules check.
+
+    Load the samples with `RecordedRange.fill`.
 
     Args:
         span: Start and end of the time range.
-        source: The `Source.name` of the recorded source.
+        source: The name of the recorded data source.
     """
     keys = (key for rule in rules_for(source) for key in rule.graph_keys)
     return [Curves(span, [key]) for key in dict.fromkeys(keys) if key not in _DESCRIBED]
@@ -101,7 +103,7 @@ def summarize_checks(summary: RangeSummary, curves: Sequence[Curves]) -> RangeCh
 
     Args:
         summary: The summary of the report's time range.
-        curves: The result of `checked_curves`, after `RecordedRange.fill`.
+        curves: The loaded samples of the graphs that the health rules check (see `checked_curves`).
 
     Returns:
         The section, or None if there was an incident or no members are known.
@@ -183,8 +185,8 @@ def _observed_ns(summary: RangeSummary) -> int:
 def _unknown_ns(summary: RangeSummary, known_ns: int) -> int:
     """Return how much of the monitored time had no data. `known_ns` is the time that had data.
 
-    Each session has a short grace period for its first messages. The result is 0 if these periods account for all the
-    missing time. They do not apply if no data was ever received.
+    The result is 0 if some data arrived, and the wait for each recording session's first messages could explain all the
+    missing time.
     """
     valid_ns = max((observer.valid_ns for observer in summary.end.observers.values()), default=0)
     wait_ns = min(_MAX_WAIT_NS, valid_ns) * len(summary.sessions)
@@ -337,7 +339,7 @@ def _unmeasured_text(summary: RangeSummary, curves: Sequence[Curves], missing: S
 def _rules_without_graphs(sessions: Sequence[RecordedPart], measured: Container[str]) -> tuple[list[str], list[str]]:
     """Return two lists of rule labels: the rules that had enough data to be checked, and those that did not.
 
-    Only rules that have no graph and define their own data requirement (`Rule.can_see`) are included.
+    Only rules that have no graph and define their own data requirement are included.
     """
     all_rules = rules_for(sessions[-1].end.source)
     rules = [rule for rule in all_rules if rule.can_see is not is_participating and not rule.graphs]

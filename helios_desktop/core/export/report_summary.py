@@ -36,7 +36,7 @@ class RecordedPart:
 
 
 class ReportedIncident(NamedTuple):
-    """An incident's last known state (`row`) and the last session in which it appears."""
+    """An incident's last known state, and the last recording session in which it appears."""
 
     row: IncidentRow
     session: RecordedPart

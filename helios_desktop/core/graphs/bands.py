@@ -44,7 +44,7 @@ class Band(NamedTuple):
 
 
 def bands(periods: Sequence[GraphPeriod], since_ns: EpochNs, until_ns: EpochNs) -> list[Band]:
-    """Return the bands that overlap a time range, in no particular order.
+    """Return the shaded bands for the outages and data gaps in a time range, in no particular order.
 
     A band can extend beyond the range, but not beyond the period that it comes from.
 
@@ -59,7 +59,7 @@ def bands(periods: Sequence[GraphPeriod], since_ns: EpochNs, until_ns: EpochNs) 
 
 
 def bands_between(periods: Sequence[GraphPeriod]) -> list[Band]:
-    """Return bands for the unmonitored gaps between consecutive periods, oldest first."""
+    """Return shaded bands for the gaps between consecutive monitored periods, oldest first."""
     between = (Band(period.until_ns, after.since_ns) for period, after in pairwise(periods))
     return [band for band in between if band.until_ns - band.since_ns > STATUS_PERIOD_NS]
 

@@ -338,7 +338,7 @@ def latency_choices(keys: Collection[SeriesKey], visible_count: Callable[[Series
 
 
 def latency_graph(keys: Collection[SeriesKey], rpc: str, statistic: str) -> GraphDefinition:
-    """Return the latency graph for one of the `latency_choices`.
+    """Return the latency graph for the selected RPC type and statistic.
 
     Args:
         keys: The keys of all known series.
@@ -361,7 +361,7 @@ def latency_graph(keys: Collection[SeriesKey], rpc: str, statistic: str) -> Grap
 
 
 def _percentile_graph(rpcs: Sequence[str], statistic: str) -> GraphDefinition:
-    """Build the latency graph for a statistic in `_STATISTICS`. In `rpcs`, "" means AppendEntries."""
+    """Build the latency graph for one statistic, such as "p99". In `rpcs`, "" means AppendEntries."""
     graph = GraphDefinition(
         key=LATENCY,
         title=f"Latency {statistic}",
@@ -457,8 +457,8 @@ def _catch_up_text(lag: SeriesLike, at_s: float) -> str:
 def source_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
     """Return all of a source's graphs except those for custom metrics.
 
-    The result is `range_graphs`, then `standard_graphs`, then `measured_graphs`. The first two both produce latency
-    graphs, so the key `LATENCY` can occur more than once.
+    The avg/min/max latency graphs come first, then the standard graphs, then those defined by health rules. Graph keys
+    are not unique, because all latency graphs share one.
 
     Args:
         keys: The keys of all known series. The standard graphs are always returned. Other graphs are returned only if
@@ -617,7 +617,7 @@ def _keys(keys: Iterable[SeriesKey], *kinds: SeriesKind) -> list[SeriesKey]:
 
 
 def node_name_of(name: str, state: ClusterState) -> str:
-    """Resolve an observer name (a key of `state.observers`) to its node name.
+    """Return the name of the Raft node behind the monitored server `name`.
 
     Falls back to `name` if the node is unknown or a load balancer alternates between nodes.
     """

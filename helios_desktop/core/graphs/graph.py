@@ -86,7 +86,7 @@ class VisibleData(NamedTuple):
 
     @property
     def end_s(self) -> float:
-        """The end of the visible time range, or `now_ns` if that is earlier, in seconds since the epoch."""
+        """The end of the visible time range in epoch seconds, capped at the current time."""
         return min(self.now_ns, self.scale.until_ns) / NS
 
 
@@ -250,7 +250,7 @@ class GraphRow:
     def gaps(self, bands: Sequence[RangeS]) -> Iterator[RangeS]:
         """Yield (start, end) of each gap in the visible data, in seconds since the epoch.
 
-        A gap is skipped if its cause is already shown: either a band covers it, or the graph's topic was unsubscribed.
+        A gap is skipped if its cause is already shown: either it is shaded, or the graph's topic was unsubscribed.
 
         Args:
             bands: (start, end) of each shaded `Band`, in seconds since the epoch.
@@ -404,11 +404,11 @@ class GraphRow:
     # --- Headline value -----------------------------------------------------------------------------------------------
 
     def read(self, pointed_ns: EpochNs | None) -> None:
-        """Update the headline value (`reading`) and the per-line values (`current`) for the cursor position.
+        """Update the graph's headline value and per-line values for the cursor position.
 
         Args:
             pointed_ns: The time under the cursor, or None to use the latest values. If there is no cursor but a range
-                is selected (`data.focus_s`), the headline shows the worst value in that range.
+                is selected, the headline shows the worst value in that range.
         """
         lines = self.lines if self.isolated else self.all_lines
 
@@ -437,7 +437,7 @@ class GraphRow:
 
     @property
     def text(self) -> str:
-        """The graph's title, `reading` and any `placeholder` as one string, for screen readers."""
+        """The graph's title, headline value and any empty-graph message as one string, for screen readers."""
         first = f"{self.definition.title} {self.reading.value} {self.reading.extreme}".strip()
         return ", ".join(part for part in (first, self.reading.detail, self.placeholder) if part)
 
@@ -484,11 +484,10 @@ class GraphRow:
     def extreme(self) -> GraphReading | None:
         """Return the worst value in the focused time range (an incident or the user's selection).
 
-        The worst value is the maximum, or the minimum if `is_low_bad` is set. The result also includes the line's
-        baseline.
+        The worst value is the maximum, or the minimum on graphs where low values are bad.
 
         Returns:
-            The reading, or None if no range is focused or it contains no samples.
+            The formatted value and its line's baseline, or None if no range is focused or it contains no samples.
         """
         if self.data.focus_s is None:
             return None
@@ -550,8 +549,8 @@ class GraphRow:
     def sample_time(self, at_ns: EpochNs) -> EpochNs:
         """Snap a cursor time to the worst visible sample nearby.
 
-        The worst sample is the highest, or the lowest if the graph sets `is_low_bad`. If no sample is nearby, `at_ns`
-        is returned unchanged.
+        The worst sample is the highest, or the lowest on graphs where low values are bad. If no sample is nearby,
+        `at_ns` is returned unchanged.
         """
         scale = self.data.scale
         at_s = at_ns / NS
@@ -598,7 +597,7 @@ class GraphRow:
         """Return a line's peak or current sample as (epoch seconds, value), or None if there is none.
 
         Args:
-            line: The `line` attribute of an item of `all_lines`.
+            line: One of this graph's lines that has data in the time range.
             is_peak: True selects the highest visible sample. False selects the sample at the cursor, or at
                 the end of the range if there is no cursor.
         """
@@ -681,7 +680,7 @@ def samples_of(periods: Sequence[GraphPeriod], key: SeriesKey) -> SeriesLike:
 
 
 def rates_of(periods: Sequence[GraphPeriod], key: SeriesKey, counter: SeriesLike) -> Rates:
-    """Compute the rates for counter `key`, given its samples from `samples_of`."""
+    """Compute the rates of the counter series `key`. `counter` contains its samples from all `periods`."""
     return counter_rates(counter, samples_of(periods, SeriesKey("delay", "", "value", key.observer)))
 
 

@@ -137,7 +137,8 @@ def graph_overview(
 def _lag_on_card(name: str, state: ClusterState) -> Point | None:
     """Return the (time, lag) that a node's card shows, or None if the lag is unknown.
 
-    Using this value keeps the overview consistent with the card. The lag series is not updated until the next tick.
+    Using this value keeps the overview consistent with the card. The lag series is not updated until the next
+    evaluation tick.
     """
     node = state.nodes.get(name)
     if node is None or node.lag is None or node.lag_ns is None:

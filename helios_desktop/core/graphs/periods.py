@@ -22,7 +22,7 @@ class SeriesSource(Protocol):
 
 
 class GraphPeriod(NamedTuple):
-    """Graph data for one contiguous period, from memory or from a recorded run.
+    """Graph data for one contiguous period, from memory or from a recording.
 
     Attributes:
         state: Cluster state at or after the period's end, which contains the role, leader and outage history.
@@ -60,6 +60,6 @@ def senders_of(sources: Iterable[SeriesSource]) -> list[tuple[float, str]]:
 def sender_at(senders: Sequence[tuple[float, str]], at_s: float) -> str:
     """Return the node that was reporting the aggregate latency at `at_s` (epoch seconds).
 
-    `senders` contains the (start time, node) pairs from `senders_of`.
+    `senders` contains (start time, node) pairs, sorted by time.
     """
     return senders[max(0, bisect_right(senders, at_s + SAME_TIME_S, key=itemgetter(0)) - 1)][1]

@@ -66,7 +66,7 @@ def period_in_memory(source: ClusterSource, since_ns: EpochNs, now_ns: EpochNs) 
 
     Args:
         source: The monitor or replay. The period shares its series, and does not copy them.
-        since_ns: The start of the period, such as the result of `start_of`.
+        since_ns: The start of the period.
         now_ns: The end of the period.
     """
     return GraphPeriod(since_ns, max(now_ns, since_ns + 1), source.state, source.series)
@@ -143,9 +143,10 @@ def _unstored(position: ReplayPosition) -> Sequence[SampleRow]:
 
 
 def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -> list[GraphPeriod]:
-    """Read one period per run in a time range, oldest first. Propagates `JournalReader` errors.
+    """Read a time range's graph data, with one period per monitoring session, oldest first.
 
     The newest `MAX_BYTES` of samples are loaded at full resolution. Older samples are reduced to their extremes.
+    Propagates `JournalReader` errors.
 
     Args:
         reader: The journal or recording.
@@ -264,7 +265,7 @@ def message_of(state: ClusterState, key: SeriesKey, at_ns: EpochNs) -> Observati
 
 
 def _last_message(observer: ObserverState, topic: Topic | None) -> Observation | None:
-    """Return the observer's latest message for a topic, or its latest measurements if `topic` is None."""
+    """Return a monitored server's latest message for a topic, or its latest measurements if `topic` is None."""
     report = observer.report
     if topic is None:
         return report.measured

@@ -54,7 +54,7 @@ class JournalAppender:
 
     Args:
         path: Path of the journal, which is created if necessary.
-        run: Metadata to store for this run.
+        run: Metadata to store for this recording run.
         limits: Returns the retention limits. Called from the writer thread on every check, so that settings changes
             take effect immediately.
         connect: Opens the file for writing.
@@ -124,11 +124,12 @@ class JournalAppender:
     def record(self, *recorded: RecordedObservation, replay_cost: int = 1) -> None:
         """Queue observations with their numbered events for writing, oldest first. This call does not block.
 
-        Observations beyond `max_waiting_bytes` are dropped and counted in `lost`. Check `wants_checkpoint` afterwards.
+        Observations beyond the queue's memory limit (`max_waiting_bytes`) are dropped and counted as lost. After each
+        call, check whether a checkpoint is due (`wants_checkpoint`).
 
         Args:
             *recorded: The observations.
-            replay_cost: Weight of each observation when counting towards `CHECKPOINT_EVERY`. Use a higher value for
+            replay_cost: Weight of each observation when counting towards the next checkpoint. Use a higher value for
                 observations that are slow to replay, to make checkpoints more frequent.
         """
         lost = self._queue.lost
@@ -154,7 +155,7 @@ class JournalAppender:
         self._queue.put_checkpoint(checkpoint)
 
     def begin_run(self, run: NewRun, checkpoint: Checkpoint) -> None:
-        """Queue a switch to a new run, with `checkpoint` as its initial state.
+        """Queue a switch to a new recording run, with `checkpoint` as its initial state.
 
         Call this after the system clock changes, because timestamps must never decrease within a run. Also call it
         after replacing the cluster state.

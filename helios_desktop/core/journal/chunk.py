@@ -40,8 +40,8 @@ _MAX_TEXT: Final = 17 * 1024 * 1024
 _MAX_LINE_BYTES: Final = 3 * _MAX_TEXT
 """Maximum size of a line, counting each escaped control character as one byte.
 
-The limit is three times `_MAX_TEXT`, because each invalid byte in the original message becomes a three-byte replacement
-character.
+The limit is three times the maximum text length, because each invalid byte in the original message becomes a three-byte
+replacement character.
 """
 _FOUR_BYTES: Final = re.compile("[\U00010000-\U0010ffff]")
 
@@ -196,7 +196,7 @@ class ChunkBuilder:
         self._new_lines.append(line)
 
     def row(self) -> tuple[object, ...]:
-        """Return the parameters for the `PUT_CHUNK` statement. Requires at least one prior call to `add`.
+        """Return the chunk as a database row for `PUT_CHUNK`. At least one line must have been added.
 
         Returns:
             The six fields of `ChunkHeader`, the counts of periodic messages as JSON, and all lines so far, compressed.

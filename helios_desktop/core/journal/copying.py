@@ -1,6 +1,7 @@
 """Copy a time range from one journal or recording to another.
 
-The range is first resolved to one slice per run. Chunks are copied without decoding, except at slice boundaries.
+The range is first resolved to one slice per recording run. Chunks are copied without decoding, except at slice
+boundaries.
 """
 
 import dataclasses
@@ -28,7 +29,7 @@ _EVENTS_PER_STEP: Final = 1_000
 
 @dataclass(frozen=True)
 class TimeSlice:
-    """A range of observations within a single run, with their events.
+    """A range of observations within a single recording run, with their events.
 
     Attributes:
         run: The run that contains the slice.
@@ -59,7 +60,7 @@ class TimeSlice:
 
     @property
     def clock_change_ns(self) -> int | None:
-        """The system clock adjustment that caused the run to start, in nanoseconds (positive is forward).
+        """The system clock adjustment that started this recording run, in nanoseconds (positive is forward).
 
         None if the run started for another reason, or if the slice does not include the start of the run.
         """
@@ -67,7 +68,7 @@ class TimeSlice:
 
 
 def time_slices(reader: JournalReader, within: TimeWindow) -> list[TimeSlice]:
-    """Return the slice of each run that falls inside the time window `within`.
+    """Return the slice of each recording run that falls inside the time window `within`.
 
     Slices are returned in run order. Runs with no observations in the window are omitted.
     """
@@ -208,16 +209,16 @@ def insert_part(
     gap_since_ns: EpochNs,
     join: Callable[[bytes], tuple[Sequence[CheckpointRow], bytes]] | None,
 ) -> bool:
-    """Insert downloaded history at the end of a `NOT_FETCHED` gap and shorten the gap, in one transaction.
+    """Insert downloaded history at the end of a gap that awaits backfill, and shorten the gap, in one transaction.
 
     Args:
         reader: The source.
         connection: The journal with the gap.
         part: The part to insert. Its renumbering offsets are computed here.
-        gap_since_ns: The `RecordingGap.since_ns` that identifies the gap.
-        join: Callback for merging the part into the run after the gap, or None to create a separate run. The callback
-            receives the encoded graph samples from the existing run's first checkpoint. It splits them and returns
-            (initial checkpoints for the part, remaining samples).
+        gap_since_ns: The gap's start time, which identifies it.
+        join: Callback for merging the part into the recording run after the gap, or None to create a separate run. The
+            callback receives the encoded graph samples from the existing run's first checkpoint. It splits them and
+            returns (initial checkpoints for the part, remaining samples).
 
     Returns:
         Whether the part was inserted. The journal is left unchanged if retention has deleted the gap, or if the gap has

@@ -83,7 +83,7 @@ class GuardedConnection(sqlite3.Connection):
         self.set_progress_handler(self._should_interrupt, _CHECK_STEPS)
 
     def execute(self, sql: str, parameters: Any = (), /) -> sqlite3.Cursor:
-        """Execute a statement within the limits of `guard`, and return its cursor.
+        """Execute a statement within the connection's size and step limits, and return its cursor.
 
         Raises:
             DamagedError: An integer parameter exceeds 64 bits. It is assumed to come from a damaged file.
@@ -206,7 +206,7 @@ def open_to_read(path: Path) -> GuardedConnection:
 
 
 def salvage_meta(path: Path) -> dict[str, object]:
-    """Read the `meta` table of a file that `open_to_read` rejects, ignoring its WAL. Return `{}` on failure."""
+    """Read the `meta` table of a file that cannot be opened normally, ignoring its WAL. Return `{}` on failure."""
     uri = f"{sqlite_uri(path.resolve())}?mode=ro&immutable=1"
     with suppress(*FAILURES, UnicodeDecodeError), closing(_connect_guarded(uri)) as connection:
         connection.guard(path)
@@ -235,7 +235,7 @@ def check_pages(connection: sqlite3.Connection, is_ending: Callable[[], bool]) -
 
 
 def _check_small_tables(connection: sqlite3.Connection) -> None:
-    """Raise `DamagedError` if any of the `_SMALL_TABLES` contains a value of the wrong type.
+    """Raise `DamagedError` if a small table, such as `run` or `meta`, contains a value of the wrong type.
 
     The check is needed because SQLite does not enforce column types.
     """
@@ -302,7 +302,7 @@ def check_cancelled() -> None:
     """Stop the current job if it was cancelled. Call this regularly in long loops over a recording.
 
     Raises:
-        sqlite3.OperationalError: The callback in the context variable `is_cancelled` returned True. The
+        sqlite3.OperationalError: The job was cancelled, according to the context variable `is_cancelled`. The error
             code is `SQLITE_INTERRUPT`, as for an interrupted statement.
     """
     if is_cancelled.get()():

@@ -87,7 +87,7 @@ def wrong_type_error() -> DamagedError:
 
 
 class LowDiskSpaceError(OSError):
-    """The journal's disk has less free space than `RetentionLimits.free_bytes`. The `errno` is `ENOSPC`.
+    """The journal's disk has less free space than the configured minimum. The `errno` is `ENOSPC`.
 
     Args:
         clause: The user-facing reason, such as "less than 1 GB free". It becomes `strerror`.
@@ -116,7 +116,7 @@ def is_damage(error: Failure) -> bool:
 
 
 def damage_reason(error: Failure) -> str:
-    """Describe the damage as a clause for an error message. Only valid if `is_damage(error)` is true."""
+    """Describe file corruption (see `is_damage`) as a clause for an error message. Not valid for other errors."""
     # Avoid Python's own message, which quotes the statement and the invalid text.
     if _is_broken_text(error):
         return "it has invalid text"

@@ -117,15 +117,15 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
 
 
 def is_periodic(event: Event) -> bool:
-    """Return whether an event has one of the `PERIODIC_TYPES` and can be reconstructed from its frame alone.
+    """Return whether an event is of a periodic type and can be rebuilt from its raw message alone.
 
-    The journal does not store such events in the `event` table. `plain_event` restores them.
+    The journal omits such events from the `event` table, and decodes them again when reading.
     """
     return event.type in PERIODIC_TYPES and _is_plain(event)
 
 
 def _is_plain(event: Event) -> bool:
-    """Return whether `plain_event` can reconstruct the event from its observation."""
+    """Return whether the event can be rebuilt from its raw message alone."""
     # For these two body types, the reducer fills in fields that the gateway omitted.
     is_filled = isinstance(event.body, StateChange | PeerChange)
     return event.observation.kind is Kind.FRAME and not (event.evidence or is_filled) and event.after_ns is None
@@ -135,7 +135,7 @@ def plain_event(observation: Observation, node: str) -> Event:
     """Decode a received message into an event, without using the cluster's state.
 
     Args:
-        observation: The message, with its time of arrival and its observer.
+        observation: The message, with its arrival time and the server that sent it.
         node: The ID of the node that the event is about.
 
     Returns:
@@ -174,7 +174,7 @@ def periodic_events(lines: Sequence[ChunkLine], header: ChunkHeader) -> Iterator
 
 
 def event_columns(number: int, seq: int, event: Event) -> StoredEvent:
-    """Serialize an event as a row for `insert_events`.
+    """Serialize an event as a row of the `event` table.
 
     Args:
         number: The number of the event.
@@ -209,7 +209,7 @@ def event_columns(number: int, seq: int, event: Event) -> StoredEvent:
 
 
 def insert_events(connection: sqlite3.Connection, rows: Sequence[StoredEvent]) -> None:
-    """Insert rows from `event_columns` into the `event` table. The caller commits."""
+    """Insert serialized events into the `event` table. The caller commits."""
     # Insert many rows per statement: after each statement, the thread reacquires the GIL and FTS5 writes its index.
     for at in range(0, len(rows), _ROWS_PER_INSERT):
         batch = rows[at : at + _ROWS_PER_INSERT]

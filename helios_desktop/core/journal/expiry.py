@@ -1,8 +1,8 @@
 """Find expired journal data, allowing for a system clock that is wrong now or was wrong in the past.
 
 A clock that jumps ahead must not cause recent data to be deleted. After a jump, the clock is therefore not trusted
-until another hour of data has been recorded. That hour can be spread over many short runs, and system sleep does not
-count towards it. Durations come from a monotonic clock, so they are accurate even if the timestamps are not.
+until another hour of data has been recorded. That hour can be spread over many short recording runs, and system sleep
+does not count towards it. Durations come from a monotonic clock, so they are accurate even if the timestamps are not.
 """
 
 from bisect import bisect_right
@@ -20,7 +20,7 @@ Sleep is only detected on the next clock tick, so other observations may be reco
 
 
 class RunPart(NamedTuple):
-    """A time span within a run, with its timestamps as recorded.
+    """A time span within a recording run, with its timestamps as recorded.
 
     Attributes:
         begin_ns: Start time according to the system clock at the time of recording.
@@ -38,7 +38,7 @@ class RunPart(NamedTuple):
 
 
 def without_sleep(spans: Sequence[RunPart], wake_times_ns: Sequence[EpochNs]) -> list[RunPart]:
-    """Trim each span to start after the last system sleep within it. `wake_times_ns` must be sorted."""
+    """Trim each recorded period to start after the last system sleep within it. `wake_times_ns` must be sorted."""
     found = []
     for span in spans:
         count = bisect_right(wake_times_ns, span.end_ns + _WAKE_DETECTION_NS)
@@ -71,7 +71,7 @@ def estimate_now(spans: Sequence[RunPart], now_ns: EpochNs) -> list[EpochNs]:
 
 
 def count_expired(spans: Sequence[RunPart], now_ns: EpochNs, age_s: float) -> int:
-    """Return the number of leading spans that have expired.
+    """Return how many recorded time spans have expired, counting from the first.
 
     Spans expire in recording order. A span dated in the future is assumed to have a wrong date, and expires as soon as
     a span recorded after it does. However, if an hour or more of data is dated in the future, the current clock may be

@@ -41,7 +41,7 @@ class MissingSpan(Struct, frozen=True):
 
     @property
     def reason_text(self) -> str:
-        """The user-facing description of `reason`."""
+        """A user-facing explanation of why the period is missing."""
         texts = {BETWEEN_RUNS: "the cluster was not being monitored", DELETED: "deleted by retention"}
         return texts.get(self.reason, self.reason)
 
@@ -122,11 +122,11 @@ def cluster_meta(meta: Mapping[str, str]) -> dict[str, str]:
     """Return the metadata that describes the cluster, and so can be copied to another file.
 
     Args:
-        meta: The result of `JournalReader.meta`.
+        meta: The contents of the file's `meta` table.
 
     Returns:
-        Entries such as "cluster", "environment" and "sources". Only the file-specific entries are omitted: `MANIFEST`,
-        `OWNER`, `PLACES` and `CLOCK_DIFFERS`.
+        Entries such as "cluster", "environment" and "sources". Only the file-specific entries are omitted: the
+        manifest, the journal lookup keys and the clock offset flag.
     """
     return {key: value for key, value in meta.items() if key not in {MANIFEST, OWNER, PLACES, CLOCK_DIFFERS}}
 

@@ -53,7 +53,7 @@ def new_note(
     """Return a new note, without saving it.
 
     Args:
-        text: The note's text, which is sanitized with `sanitize_text`. May be empty.
+        text: The note's text, which is sanitized and truncated. May be empty.
         written_ns: The current time. The ID is this time in microseconds.
         at_ns: The time that the note is about.
         until_ns: The end of a range, or None for a single point in time.

@@ -40,7 +40,7 @@ def journal_path(cluster: str, folder: Path | None = None) -> Path:
 
 
 def is_set_aside(path: Path) -> bool:
-    """Return whether the file name contains the timestamp that `set_aside` adds to an unusable journal."""
+    """Return whether the file name contains the timestamp that is added when an unusable journal is moved aside."""
     return re.search(r"-\d{8}T\d{6}", path.stem) is not None
 
 

@@ -58,7 +58,7 @@ _IS_SET: Final = "SELECT 1 FROM meta WHERE key = ? AND value != ''"
 
 
 class _Boundary(msgspec.Struct, array_like=True, gc=False):
-    """A segment boundary (a checkpoint or the start of a run), as returned by the `_BOUNDARIES` query."""
+    """A boundary between deletable journal segments: a checkpoint or the start of a recording run."""
 
     seq: int
     at_ns: int
@@ -68,7 +68,7 @@ class _Boundary(msgspec.Struct, array_like=True, gc=False):
 
 
 class _Note(msgspec.Struct, array_like=True, gc=False):
-    """The time range and event that a note refers to, as returned by the `_NOTES` query."""
+    """The time range and event that a user's note refers to."""
 
     since_ns: int
     until_ns: int
@@ -83,7 +83,7 @@ _undeletable_bytes: Final[dict[Path, int]] = {}
 
 @dataclass(frozen=True)
 class Segment:
-    """The unit of deletion: the observations between two consecutive checkpoints or run starts.
+    """The unit of deletion: the observations between two consecutive checkpoints or recording run starts.
 
     Attributes:
         after_seq: The sequence number just before the segment.
@@ -162,7 +162,7 @@ class Retention:
             connection: The open journal, to find out how much could be deleted.
 
         Raises:
-            LowDiskSpaceError: Less than `RetentionLimits.free_bytes` is free, and deleting old data would not help.
+            LowDiskSpaceError: Free space is below the configured minimum, and deleting old data would not help.
             OSError: The folder is missing.
             sqlite3.Error: The journal cannot be read.
         """
@@ -282,8 +282,8 @@ def _deletable_in_other_journals(path: Path) -> list[int]:
 def read_segments(connection: sqlite3.Connection) -> list[Segment]:
     """Return the journal's segments that still contain rows, oldest first.
 
-    A segment is the unit of deletion: the observations from one checkpoint or start of a run to the next.
-    The observations after the last such boundary are not included.
+    A segment is the unit of deletion: the observations between two boundaries, each a checkpoint or the start of a
+    recording run. Observations after the last boundary are not included.
     """
     # Fetch a single JSON row to avoid reacquiring the GIL for every row.
     boundaries = _boundaries(connection.execute(_BOUNDARIES).fetchone()[0])
@@ -308,10 +308,10 @@ def read_segments(connection: sqlite3.Connection) -> list[Segment]:
 
 
 def last_received_ns(connection: sqlite3.Connection, segment: Segment) -> EpochNs:
-    """Return the time at which a segment's data ends.
+    """Return the time at which a journal segment's data ends.
 
-    This is normally `segment.end_ns`. For a run's last segment, however, `end_ns` is the start of the next run, which
-    may be much later. The last observation's time is returned instead, or `segment.begin_ns` if the segment is empty.
+    This is normally the segment's end time. However, a recording run's last segment extends to the next run, which may
+    start much later. Its data ends at its last observation, or at its start if it is empty.
     """
     if not segment.ends_run:
         return segment.end_ns
@@ -349,7 +349,7 @@ def _has_rows(connection: sqlite3.Connection, begin: _Boundary, end: _Boundary) 
 
 
 def _read_spans(connection: sqlite3.Connection, segments: Sequence[Segment]) -> list[RunPart]:
-    """Return one span per segment, plus one for the data recorded after the last segment."""
+    """Return the time range of each journal segment, plus one for the data recorded after the last segment."""
     corrections = {}
     later_ns = 0
     for run, change_ns in connection.execute("SELECT id, clock_change_ns FROM run ORDER BY id DESC").fetchall():

@@ -47,7 +47,8 @@ HAS_OTHER_CHARACTERS: Final = (
 )
 """SQL condition that matches events with characters other than common Latin letters, punctuation and arrows.
 
-FTS5 only supports Unicode 6.1, so it may tokenize these events differently from `event_filter.tokens`.
+FTS5 only supports Unicode 6.1, so it may tokenize these events differently from the application's own search
+(`event_filter.tokens`).
 """
 
 _TABLES: Final = f"""

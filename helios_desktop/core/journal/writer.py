@@ -67,7 +67,7 @@ class RecordingGap:
 
 @dataclass(frozen=True)
 class NewRun:
-    """Write operation that ends the current run and starts a new one.
+    """Write operation that ends the current recording run and starts a new one.
 
     The next item written must be the new run's initial checkpoint.
 
@@ -131,13 +131,13 @@ class Writer:
         *,
         crash_gap: str = "",
     ) -> None:
-        """Start a new run with an empty state.
+        """Start a new recording run with an empty cluster state.
 
         Args:
             started_ns: The start time.
             first_event: Number of the first event. Must be greater than `last_event`.
             program: The application version.
-            fold: The `FOLD_VERSION` of the reducer that derives the events.
+            fold: Version of the reducer that derives the events.
             first_seq: Sequence number of the first observation, greater than `last_seq`. Defaults to the next number.
             crash_gap: Gap reason to record if the previous run was killed, such as "the program ended before everything
                 was written". If empty, no gap is recorded.

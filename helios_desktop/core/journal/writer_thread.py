@@ -155,7 +155,7 @@ class WriteQueue:
         self._batches.append(_Batch((checkpoint,), size=size))
 
     def put_run(self, run: NewRun, checkpoint: Checkpoint) -> None:
-        """Queue a new run with its first checkpoint. They do not count towards the queue's `max_bytes`."""
+        """Queue the start of a recording run and its first checkpoint. Neither counts towards the memory limit."""
         self.close_gap()  # the gap's end time must use the old clock
         self._batches.append(_Batch((run, checkpoint)))
 
@@ -247,7 +247,7 @@ class RecordingStatus:
         last_event: The highest event number written.
         until_ns: Arrival time of the last written observation, or None before the first write.
         size_bytes: The size of the file and its write-ahead log.
-        started_ns: Start time of the current run.
+        started_ns: Start time of the current recording run.
         had_earlier_format: Whether the `set_aside` file was renamed because of an old format rather than damage.
     """
 
@@ -263,7 +263,7 @@ class RecordingStatus:
 
 @dataclass(frozen=True)
 class RunInfo:
-    """Metadata that a journal stores for a run.
+    """Metadata that a journal stores for each recording run.
 
     Attributes:
         program: The application version.
@@ -282,7 +282,7 @@ class WriterThread:
 
     Args:
         path: The journal.
-        run: Metadata to store for this run.
+        run: Metadata to store for this recording run.
         queue: Supplies the items to write.
         retention: Deletes old data between batches.
         connect: Opens the file, at the start and after each error.

@@ -107,7 +107,10 @@ def split_into_faults(stored: JsonObject) -> None:
 
 
 def convert_certainty(owner: JsonObject) -> None:
-    """Replace `is_proved` and `is_probable` with `certainty` in the outages of an incident or a cluster state."""
+    """Merge each outage's legacy "proved" and "probable" flags into a single `certainty` field, in place.
+
+    `owner` is an incident or a cluster state.
+    """
     for outage in owner.get("outages", ()):
         is_proved = outage.pop("is_proved", True)
         is_probable = outage.pop("is_probable", False)

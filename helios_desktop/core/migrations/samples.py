@@ -10,7 +10,7 @@ from helios_desktop.core.migrations.steps import Step, apply_steps
 from helios_protocol.json_codec import DECODE_ERRORS
 
 _Samples = list[tuple[dict[str, str], msgspec.Raw]]
-"""The fields of each `SeriesKey`, with its encoded `SeriesTail`."""
+"""A checkpoint's graph data: one (key fields, encoded samples) pair per time series."""
 
 
 class _TailOrigin(Struct):

@@ -53,7 +53,7 @@ def upgrade_state(stored: bytes, fold_version: int | None) -> bytes:
 
     Args:
         stored: The state as uncompressed JSON.
-        fold_version: The `FOLD_VERSION` that wrote the state, or None if unknown.
+        fold_version: Version of the reducer that wrote the state, or None if unknown.
 
     Raises:
         msgspec.MsgspecError: The JSON is corrupt or has an unknown structure.
@@ -77,7 +77,7 @@ def _add_fields(**defaults: object) -> Callable[[JsonObject], None]:
 
 
 def _group_observer_fields(state: JsonObject) -> None:
-    """Move each observer's flat fields into `connection`, `traffic` and `freshness`."""
+    """Nest each monitored server's flat fields under the keys `connection`, `traffic` and `freshness`."""
     for observer in state["observers"].values():
         if "phase" in observer:
             for group, names in _OBSERVER_GROUPS.items():
@@ -85,7 +85,7 @@ def _group_observer_fields(state: JsonObject) -> None:
 
 
 def _add_capabilities(state: JsonObject) -> None:
-    """Fill in each observer's missing capabilities with the values declared by its source, such as etcd.
+    """Fill in each server's missing capabilities with the values declared for its source type, such as etcd.
 
     The field defaults describe Helios, so they would be wrong for other sources.
     """
@@ -101,7 +101,7 @@ def _split_open_incidents(state: JsonObject) -> None:
 
 
 def _add_has_peer_reports(state: JsonObject) -> None:
-    """Derive `has_peer_reports` from the peer contacts in the latest reports."""
+    """Add the flag for whether any server reports its peers' reachability, inferred from the latest reports."""
     if "has_peer_reports" in state:
         return
 
@@ -135,7 +135,7 @@ def _add_was_busy_before(state: JsonObject) -> None:
 
 
 def _add_latency_intervals(state: JsonObject) -> None:
-    """Add missing `intervals_ns` to latency baselines, assuming that samples were `STATUS_PERIOD_NS` apart."""
+    """Add missing sample intervals to latency baselines, assuming one sample per status message period."""
     for observer in state["observers"].values():
         for level in observer.get("latency_levels", {}).values():
             if not level.get("intervals_ns"):

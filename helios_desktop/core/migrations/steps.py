@@ -1,4 +1,4 @@
-"""Define migration steps and apply those that a stored `FOLD_VERSION` requires."""
+"""Versioned migration steps for upgrading stored data to the current format."""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -15,7 +15,8 @@ class Step(Generic[T]):
     """One change to a stored format.
 
     Attributes:
-        version: The first `FOLD_VERSION` that always wrote the new format, or None if any version may need the step.
+        version: The first reducer version (`FOLD_VERSION`) that always wrote the new format, or None if any version may
+            need the step.
         upgrade: Converts decoded data in place. Must be a no-op for data that is already in this or a later format.
     """
 
@@ -33,7 +34,7 @@ def apply_steps(steps: Iterable[Step[T]], data: T, fold_version: int | None) -> 
     Args:
         steps: The steps for this kind of data, oldest first.
         data: Untrusted input, which has not been validated yet.
-        fold_version: The `FOLD_VERSION` that wrote the data. If it is None, every step runs.
+        fold_version: Version of the reducer that wrote the data. If it is None, every step runs.
 
     Raises:
         msgspec.ValidationError: The data does not have the structure that a step expects.

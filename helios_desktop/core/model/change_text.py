@@ -126,7 +126,8 @@ def matches_unindexed_word(event_type: str, token: str) -> bool:
 def describe_change(event: Event) -> tuple[str, str]:
     """Describe an event as (main text, detail), such as `("node1 became leader,", "term 5")`.
 
-    The node named in the text comes from `subject_of`. If the detail is "", the main text ends with a full stop.
+    The subject is the affected node, or else the reporting server. If the detail is "", the main text ends with a full
+    stop.
     """
     subject = subject_of(event)
     what, more = _describe(event, subject)

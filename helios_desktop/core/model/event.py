@@ -62,7 +62,7 @@ class ConnectionEvent(Struct, frozen=True, gc=False):
     retry_at_ns: EpochNs | None
 
     def summary(self, _event_type: str) -> str:
-        """Describe the new phase, such as `retrying (attempt 2)`, followed by the `reason`, if any."""
+        """Describe the new connection phase, such as `retrying (attempt 2)`, followed by any cause or error."""
         text = _PHASE_TEXTS.get(self.phase, self.phase.value)
         if self.phase is Phase.BACKOFF and self.attempt:
             text += f" (attempt {self.attempt})"
@@ -326,7 +326,7 @@ class OtherCluster(Struct, frozen=True, gc=False):
         return f"this may be another cluster: it has {members_text(sorted_names(self.members))}, all of them unknown"
 
     def record(self) -> dict[str, object]:
-        """Return a JSON object with `members`, which is empty for a simulation."""
+        """Return a JSON object that lists the other cluster's `members`. The list is empty for a simulation."""
         return {"members": list(self.members)}
 
 
@@ -367,7 +367,10 @@ class LatencyRise(Struct, frozen=True, gc=False):
         return f"{what} {'fell again' if self.is_end_seen else 'is no longer reported'}"
 
     def record(self) -> dict[str, object]:
-        """Return a JSON object with `node_id`, `peer_id`, `rpc`, `peak_ms`, `usual_ms`, `since` and `until`."""
+        """Return the latency spike as a JSON object, with times in RFC 3339 format.
+
+        The keys are `node_id`, `peer_id`, `rpc`, `peak_ms`, `usual_ms`, `since` and `until`.
+        """
         return {
             "node_id": self.node_id,
             "peer_id": self.peer or None,
@@ -456,7 +459,7 @@ class Event(Struct, frozen=True, gc=False):
 
     @property
     def follows_gap(self) -> bool:
-        """Whether the change occurred during a monitoring gap, so that `at_ns` is only an upper bound on its time."""
+        """Whether the change occurred during a monitoring gap, so that the event's time is only an upper bound."""
         if not (self.is_derived and isinstance(self.body, _CHANGES)) or self.after_ns == self.at_ns:
             return False
 

@@ -286,7 +286,7 @@ PERIODIC_OMITTED_NOTICE: Final = "Periodic messages, like status and latency, ar
 
 
 def severity_of(event_type: str) -> Severity:
-    """Return the severity of an `Event.type` such as "state_change", or NOTICE for an unknown type."""
+    """Return the severity of an event type such as "state_change", or NOTICE for an unknown type."""
     return EVENT_TYPES.get(event_type, _UNKNOWN_TYPE).severity
 
 
@@ -294,7 +294,7 @@ def explanation(event_type: str, node: str = "", at: str = "") -> str:
     """Return a paragraph explaining what an event means and what to check.
 
     Args:
-        event_type: An `Event.type`. Unknown types get a generic explanation.
+        event_type: A type such as "state_change". Unknown types get a generic explanation.
         node: The node name to insert. Defaults to "the node".
         at: The formatted time to insert. Defaults to "that time".
     """

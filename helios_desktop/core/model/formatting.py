@@ -1,7 +1,7 @@
 """Human-readable formatting of durations, latencies, sizes, counts and times.
 
 The results contain no-break spaces between digit groups and before units. For JSON, CSV, pipes and searches, convert
-them to ASCII with `plain_numbers`. None and non-finite values are formatted as `UNKNOWN`.
+them to ASCII with `plain_numbers`. None and non-finite values are formatted as a placeholder (`UNKNOWN`).
 
 See `timestamps.py` for RFC 3339 timestamps and Go durations.
 """
@@ -217,7 +217,7 @@ def length_text(since_ns: EpochNs, until_ns: EpochNs) -> str:
 def duration_text(duration_ns: float) -> str:
     """Format a measured duration like `40 ms`, `0.9 s` or `12.4 s`.
 
-    Durations of a minute or more are formatted by `age_text`.
+    Durations of a minute or more are rounded down to at most two units, like `3 min 5 s`.
     """
     if duration_ns <= 0 or duration_ns >= 60 * NS:
         return age_text(duration_ns)
@@ -271,7 +271,7 @@ Functions that only format absolute times also treat `TimeStyle.RELATIVE` as loc
 
 
 def clock_style(style: TimeStyle) -> TimeStyle:
-    """Return `LOCAL` if `style` is `RELATIVE`, and `style` otherwise.
+    """Return an absolute time style, replacing relative time with local time.
 
     Use this for text that is not refreshed, where a time such as "5 s ago" would go stale.
     """

@@ -92,7 +92,7 @@ class Reason(Struct, frozen=True, gc=False):
 
     @property
     def at_ns(self) -> EpochNs | None:
-        """The time `evidence` was received, in nanoseconds since the epoch, or None if there is no evidence."""
+        """Arrival time of the supporting observation, in nanoseconds since the epoch, or None if there is none."""
         return None if self.evidence is None else self.evidence.received_ns
 
 
@@ -150,7 +150,7 @@ class MemberHealth(Struct, frozen=True, gc=False):
 
     @property
     def took_part_ns(self) -> EpochNs | None:
-        """The time a lost member last participated in the cluster, in nanoseconds since the epoch.
+        """The time an unreachable or partitioned member last participated, in nanoseconds since the epoch.
 
         None if the member is still participating, was never seen participating, or the time is unknown.
         """
@@ -158,7 +158,7 @@ class MemberHealth(Struct, frozen=True, gc=False):
 
     @property
     def is_lost(self) -> bool:
-        """Whether the member's `reachability` is PARTITIONED or UNREACHABLE."""
+        """Whether the member is unreachable or partitioned from its peers."""
         return self.reachability in LOST
 
     @property
@@ -168,7 +168,7 @@ class MemberHealth(Struct, frozen=True, gc=False):
 
     @property
     def lost_text(self) -> str:
-        """The label for a lost member, such as `Down`, `Not responding`, `Unreachable`, or its self-reported state."""
+        """The label for an unreachable or partitioned member, such as `Down` or its self-reported state."""
         if self.is_stopped:
             return self.label or "Down"
         return "Not responding" if self.silence else self.other_role or self.reachability.value.capitalize()
@@ -197,7 +197,7 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
         clues: The evidence to store in the incident. Defaults to `text` and `evidence`.
         cause: The rule name.
         headline: A one-line summary of the problem and the affected members.
-        label: Short text for `MemberHealth.label`.
+        label: A short problem description for the affected members, such as `Slow disk`.
     """
 
     nodes: tuple[str, ...] = ()

@@ -117,7 +117,7 @@ class Outage(Struct, frozen=True, gc=False):
     def has_minimum(self) -> bool:
         """Whether the outage is known to have lasted at least 0.1 s.
 
-        A `shortest_ns` below that is not meaningful, because it may just be the gap between two status reports that
+        A shorter minimum is not meaningful, because it may just be the gap between two status reports that
         were sent at almost the same time.
         """
         return self.shortest_ns >= NS // 10
@@ -126,8 +126,8 @@ class Outage(Struct, frozen=True, gc=False):
     def is_harmful(self) -> bool:
         """Whether to report this period as an outage rather than as a possible pause.
 
-        True if the period is ongoing or lasted at least 0.1 s. With `Certainty.LOCAL`, unobserved members might have
-        kept writing, so the period only counts once it has lasted 8 s.
+        True if the period is ongoing or lasted at least 0.1 s. If unobserved members might have kept writing, the
+        period only counts once it has lasted 8 s.
         """
         if self.certainty is Certainty.LOCAL:
             return self.shortest_ns >= _SERIOUS_NS
@@ -137,14 +137,14 @@ class Outage(Struct, frozen=True, gc=False):
     def is_end_seen(self) -> bool:
         """Whether the end of the outage was observed.
 
-        `ended_ns` alone does not show this. If a recording or log stops during an outage, `ended_ns` is set to the time
-        at which the outage was last observed.
+        Having an end time is not enough: if a recording or log stops during an outage, the last observation is used as
+        its end.
         """
         return self.ended_ns is not None and (self.is_begin_seen or self.ended_ns > self.lasted_until_ns)
 
     @property
     def observed_text(self) -> str:
-        """The member names in `observed`, formatted for use in a sentence.
+        """The names of the monitored voters that wrote nothing, formatted for use in a sentence.
 
         Old recordings lack these names, so the text falls back to "the watched part of the cluster".
         """
@@ -175,7 +175,7 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def shortest_ns(self) -> int:
-        """The outage's minimum duration: from its latest possible start to `lasted_until_ns`, and never negative."""
+        """The minimum duration, from the latest possible start to the earliest possible end. Never negative."""
         return max(0, self.lasted_until_ns - self.began_ns.latest)
 
     @property
@@ -189,9 +189,9 @@ class Outage(Struct, frozen=True, gc=False):
     def weight(self) -> tuple[bool, int]:
         """Sort key for finding the worst outage with `max`.
 
-        Outages known to have lasted at least `NOTICEABLE_S` rank highest, so that a possible pause never hides a
-        definite outage. Ties are broken by `longest_ns`, so that the chosen outage does not understate the worst case.
-        If `longest_ns` is unknown, `shortest_ns` is used.
+        Outages known to have lasted a noticeable time (`NOTICEABLE_S`) rank highest, so that a possible pause never
+        hides a definite outage. Ties are broken by maximum duration, to avoid understating the worst case. If the
+        maximum is unknown, the minimum is used.
         """
         return self.shortest_ns >= NOTICEABLE_S * NS, self.longest_ns or self.shortest_ns
 
@@ -214,10 +214,10 @@ class Outage(Struct, frozen=True, gc=False):
         return [self.shortest_ns / NS, None if self.longest_ns is None else self.longest_ns / NS]
 
     def record(self) -> dict[str, object]:
-        """Return a JSON object with `since`, `until`, `outage_s` (see `range_s`) and `proved`.
+        """Return a JSON object with the outage's times, its duration range in seconds and whether it is confirmed.
 
-        The times are the earliest possible start and the latest possible end in RFC 3339. `until` is None until the
-        outage has ended.
+        The times are the earliest possible start and the latest possible end in RFC 3339. The end is None until the
+        outage is over.
         """
         return {
             "since": timestamp_or_none(self.began_ns.earliest),
@@ -229,7 +229,7 @@ class Outage(Struct, frozen=True, gc=False):
     def after(self, earlier: Sequence["Outage"]) -> Self:
         """Return this outage with its start clipped so that it does not overlap the last outage in `earlier`.
 
-        The clipped time is stored in `earlier_ns`, so that `longest_ns` does not change.
+        The clipped time still counts towards the outage's maximum duration.
         """
         ended_ns = (earlier[-1].ended_ns or 0) if earlier else 0
         earliest_ns, latest_ns = self.began_ns
@@ -238,7 +238,7 @@ class Outage(Struct, frozen=True, gc=False):
         return replace(self, began_ns=TimeBounds(ended_ns, max(ended_ns, latest_ns)), earlier_ns=ended_ns - earliest_ns)
 
     def among(self, outages: Sequence["Outage"], unlisted_count: int = 0) -> str:
-        """Return a suffix for `phrase`, such as ` (longest of 3 interruptions)`, or "" for a single interruption.
+        """Return a suffix such as ` (longest of 3 interruptions)`, or "" for a single interruption.
 
         Args:
             outages: All outages, including this one, which must be the worst. If any has an unknown duration, the
@@ -264,17 +264,17 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def past_effect(self) -> str:
-        """The `effect` clause in the past tense, even if the outage is ongoing. Used when displaying history."""
+        """A past-tense clause such as `writes were stopped`, even for an ongoing outage. Used to display history."""
         return self.effect if self.certainty is Certainty.LOCAL else f"writes were {self.verb}"
 
     @property
     def phrase(self) -> str:
-        """`effect` with the duration, such as `writes were stopped for 0.9 to 2.1 s`."""
+        """The outage's effect and duration as a clause, such as `writes were stopped for 0.9 to 2.1 s`."""
         return self.effect + self.for_text
 
     @property
     def sentence(self) -> str:
-        """`phrase` as a sentence."""
+        """The outage's effect and duration as a capitalized sentence with a full stop."""
         return as_sentence(self.phrase, *self.observed)
 
 
@@ -374,7 +374,7 @@ class FindingSpan(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, 
     held_s: Annotated[float, Meta(ge=0, le=1e10)] = 0
     """Total time for which the rule was observed firing.
 
-    The time added per tick is capped, so a period in which the monitor was suspended adds very little.
+    The time added per evaluation is capped, so a period in which the monitor was suspended adds very little.
     """
     lingers_ns: DurationNs = 0
     """Time for which the rule keeps firing after the problem ends."""
@@ -390,9 +390,9 @@ class FindingSpan(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, 
 
     @property
     def key(self) -> tuple[object, ...]:
-        """The tuple (cause, node, severity, is_probable, is_lost, is_past).
+        """The fields that identify the problem, such as its cause, member and severity.
 
-        A new finding continues an open span if their keys are equal.
+        A new finding with the same key extends this span while it is open.
         """
         return self.cause, self.node, self.severity, self.is_probable, self.is_lost, self.is_past
 
@@ -466,7 +466,7 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
         return f"probably {cause}" if self.is_probable else cause
 
     def record(self) -> dict[str, object]:
-        """Return a JSON object with `node_id`, `cause`, `probable`, `detail`, and `since` and `until` in RFC 3339.
+        """Return the fault as a JSON object, with times in RFC 3339 format.
 
         `node_id` is None for the cluster, and `until` is None while the fault is ongoing.
         """
@@ -505,16 +505,16 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     """
 
     subject: str
-    """Name that distinguishes this incident from other open incidents. Part of `key`.
+    """Name that distinguishes this incident from other open incidents.
 
-    It consists of `topic`, followed by as many `+` characters as are needed to make it unique.
+    It is the topic under which the incident's findings are grouped, with `+` appended until the name is unique.
     """
     opened_ns: EpochNs
     is_closed: bool = False
 
     # Observed data (append-only).
     active_ns: EpochNs = 0
-    """The last time at which a span or an outage was open."""
+    """The last time at which any of the incident's findings or outages was active."""
     spans: Annotated[tuple[FindingSpan, ...], Meta(max_length=MAX_SPANS)] = ()
     outages: tuple[Outage, ...] = ()
     """The periods without writes, oldest first. Each outage belongs to only one incident."""
@@ -549,12 +549,12 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def key(self) -> tuple[str, int]:
-        """The pair (`subject`, `opened_ns`), which identifies the incident in all its events."""
+        """The incident's name and opening time, which together identify it in all its events."""
         return self.subject, self.opened_ns
 
     @property
     def topic(self) -> str:
-        """The `subject` without the `+` suffixes that distinguish concurrent incidents on the same topic."""
+        """The category under which the incident's findings are grouped: general health or a long-running condition."""
         return self.subject.rstrip("+")
 
     @property
@@ -576,7 +576,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def names(self) -> tuple[str, ...]:
         """The member names that can appear in the incident's messages.
 
-        Pass them to `capitalized`, so that a name at the start of a sentence keeps its case.
+        Used to preserve the case of a name at the start of a sentence.
         """
         return (*self.nodes, *(node for outage in self.outages for node in outage.observed))
 
@@ -594,7 +594,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def severity(self) -> Severity:
         """The highest severity that the incident has reached so far.
 
-        Planned work and informational notes are NOTICE and raise no alert. A serious outage makes the
+        Planned work and informational notes are NOTICE and raise no alert. A long, confirmed outage makes the
         incident CRITICAL; see `Outage.is_serious`.
         """
         if any(outage.is_serious for outage in self.outages):
@@ -603,9 +603,9 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def upheld_spans(self) -> tuple[FindingSpan, ...]:
-        """The incident's spans, without those that turned out to be false alarms.
+        """The periods in which the incident's rules fired, excluding false alarms.
 
-        A quorum loss (`silent_quorum`) is excluded if it was detected during one of the `withdrawn_outages`.
+        A false alarm is a quorum loss detected during a presumed outage that no later evidence supported.
         """
         if not self.withdrawn_outages:
             return self.spans
@@ -665,7 +665,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def worst_ns(self) -> EpochNs:
         """The midpoint of the incident's worst period, in epoch nanoseconds.
 
-        That period is `outage`. If there is no outage or its minimum duration is 0, the main fault is used instead.
+        That period is the ongoing or worst outage. If there is no outage or its minimum duration is 0, the main fault
+        is used instead.
         """
         outage = self.outage
         if outage is not None and outage.shortest_ns:
@@ -685,7 +686,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
         Args:
             found_ns: The time the incident's rules last fired. Only used while a problem is ongoing.
-                `FindingSpan.lingers_ns` is subtracted, because a rule may keep firing after the problem ends.
+                A rule may keep firing for a while after the problem ends, so that delay is subtracted.
         """
         lingers_ns = min((span.lingers_ns for span in self.spans if span.is_lasting), default=0)
         return max(self.since_ns, self.over_ns or found_ns - lingers_ns)
@@ -735,7 +736,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def writes_text(self) -> str:
         """A user-facing message describing the incident's impact on writes.
 
-        Examples are `Writes were slow.` and `Writes continued.` The entries in `outages` are not described. The message
+        Examples are `Writes were slow.` and `Writes continued.` Recorded outages are not described. The message
         is "" if there is nothing to add to them.
         """
         if self.saw_outage and not self.outages:
@@ -749,11 +750,11 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def sentence(self) -> str:
-        """The summary from `text()` with a full stop, capitalised unless it starts with a member name."""
+        """The incident's summary with a full stop, capitalized unless it starts with a member name."""
         return as_sentence(self.text(), *self.names)
 
     def summary(self, _event_type: str) -> str:
-        """Return the summary from `text()`, including fault durations if the incident is closed."""
+        """Summarize the incident in one line, including fault durations if it is closed."""
         return self._format_summary(self.title.timed) if self.is_closed else self.text()
 
     def text(self) -> str:
@@ -775,8 +776,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def worst_outage(self) -> str:
         """A phrase such as `writes are stopped` if an outage is the incident's most severe effect, otherwise "".
 
-        A risk of data loss is more severe than any outage. An outage only counts if `Outage.is_harmful` is true. An
-        outage that has ended must also be known to have lasted at least `NOTICEABLE_S`.
+        A risk of data loss is more severe than any outage. A possible pause does not count, and an outage that has
+        ended must be known to have lasted a noticeable time (`NOTICEABLE_S`).
         """
         outage = self.outage
         is_about_data = any(fault.cause in _DATA_CAUSES for fault in self.faults)
@@ -799,7 +800,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         """Build the two clauses of the incident's summary.
 
         Args:
-            title: The `present`, `past` or `timed` text of `Incident.title`.
+            title: The incident's title, in either tense and with or without durations.
 
         Returns:
             A (title, outage) pair. After a completed failover to an unaffected member, the title gets a suffix such as

@@ -57,10 +57,10 @@ def assign_slots(slots: Mapping[str, int], names: Collection[str]) -> dict[str, 
 def member_colours(slots: Mapping[str, int], other_names: Iterable[str] = ()) -> dict[str, MemberColour]:
     """Return each node's colour and line style.
 
-    The first three slots are solid, the next three dashed, and the next three dotted. The pattern then repeats.
+    The first three palette slots are solid, the next three dashed, and the next three dotted. The pattern then repeats.
 
     Args:
-        slots: Usually `ClusterState.all_colour_slots`.
+        slots: Each node's position in the palette, by name. Usually `ClusterState.all_colour_slots`.
         other_names: Nodes that may have no slot, such as long-removed members. They get unused slots in order.
     """
     return {name: _slot_colour(slot) for name, slot in assign_slots(slots, list(other_names)).items()}

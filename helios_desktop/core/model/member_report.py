@@ -34,7 +34,7 @@ KEPT_MEASUREMENTS: Final = 16
 KEPT_COUNTS: Final = 15
 """Number of `RequestCounts` samples to keep per peer.
 
-A link's median latency covers its last 100 requests, so it needs 50 responses to reflect a change. With a 250 ms
+A peer's median latency covers its last 100 requests, so it needs 50 responses to reflect a change. With a 250 ms
 heartbeat, these responses take 12.5 s. One sample arrives per second, so 15 samples cover them.
 """
 RESERVED_FILES: Final = 150
@@ -143,8 +143,8 @@ class Capabilities(Struct, frozen=True, gc=False):
     def role_text(self, role: Role) -> str:
         """Return a role's display name in lower case.
 
-        If `reports_candidates` is false, `Role.CANDIDATE` is shown as "leaderless". Such a server does not reveal
-        whether a member without a leader is standing for election or just voting.
+        A candidate is shown as "leaderless" if the server does not reveal whether the member is standing for election
+        or just voting.
         """
         return "leaderless" if role is Role.CANDIDATE and not self.reports_candidates else role.value
 
@@ -226,7 +226,7 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
     def has_log_restarted(self) -> bool:
         """Whether the log ends before the commit index, as it does after a snapshot on the Helios Go server.
 
-        `log_end` and `match_indices` then count from 1 again, and cannot be compared with `commit_index`.
+        The last log index and the match indices then count from 1 again, and cannot be compared with the commit index.
         """
         return self.log_end is not None and self.commit_index is not None and self.log_end < self.commit_index
 
@@ -386,7 +386,7 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
 
     @property
     def is_at_file_limit(self) -> bool:
-        """Whether the member has at most `RESERVED_FILES` free file descriptors. False if unknown.
+        """Whether the member has run out of file descriptors, apart from etcd's internal reserve. False if unknown.
 
         The member then accepts no new clients, but still serves connected clients.
         """
@@ -394,9 +394,9 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class Usage(Struct, frozen=True, gc=False, array_like=True):
-    """A resource usage sample in `MemberReport.trend`, retained for longer than a full `Measurement`.
+    """A compact resource usage sample for detecting trends, retained for longer than the full metrics.
 
-    `revision` is copied from `MemberStatus`, and the other fields from `Measurement`. None means unknown.
+    The revision comes from the member's status, and the other fields from its metrics. None means unknown.
 
     Attributes:
         at_ns: The time of the sample.
@@ -549,7 +549,7 @@ class MemberReport(Struct, frozen=True, gc=False):
 
     @property
     def reports_on_peers(self) -> bool:
-        """Whether `contacts` includes liveness information for at least one peer."""
+        """Whether the member has reported liveness information for at least one peer."""
         contacts = () if self.contacts is None else self.contacts.value.values()
         return any(contact.quiet_ns is not None or contact.is_failing for contact in contacts)
 
@@ -566,7 +566,7 @@ class MemberReport(Struct, frozen=True, gc=False):
 
     @property
     def reported_ns(self) -> EpochNs:
-        """The time `last_report` was received, or 0 if there is no report."""
+        """The time the server last reported a status, a role or that the member is stopped, or 0 if it never has."""
         if self.stopped is not None:
             return self.stopped.received_ns
         return max(0 if self.role is None else self.role.at_ns, 0 if self.status is None else self.status.at_ns)
@@ -575,7 +575,7 @@ class MemberReport(Struct, frozen=True, gc=False):
 def with_status(report: MemberReport, status: MemberStatus, observation: Observation) -> MemberReport:
     """Return a copy of `report` updated with a new status, which came from `observation`.
 
-    The role, the term and the status history are updated. `stopped` and `timed_out` are cleared.
+    The role, the term and the status history are updated. The member is no longer marked as stopped or timed out.
     """
     role = report.role if report.has_role(status.role) else Sourced(status.role, observation)
     is_same_term = status.term is None or status.term == report.latest_term
@@ -593,7 +593,8 @@ def with_status(report: MemberReport, status: MemberStatus, observation: Observa
 def with_measurement(report: MemberReport, measurement: Measurement, observation: Observation) -> MemberReport:
     """Return a copy of `report` updated with a new measurement, which came from `observation`.
 
-    If a usage sample is due, it is added to `trend`, and older samples are thinned out.
+    At most once per sampling period (`_FINE_TREND_PERIOD_NS`), a sample is also added to the resource usage history,
+    and older samples are thinned out.
     """
     trend = report.trend
     at_ns = measurement.at_ns

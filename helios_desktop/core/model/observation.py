@@ -1,4 +1,4 @@
-"""Observations: raw, timestamped inputs such as frames, REST responses, connection changes and ticks.
+"""Observations: raw, timestamped inputs such as frames, REST responses, connection changes and clock ticks.
 
 They are the reducer's only input, and look the same whether they come from a live session or a recording. They store
 raw text, which is decoded on demand.
@@ -24,10 +24,10 @@ MAX_SLOWDOWN: Final = 4
 """Maximum factor by which polling may be slowed down. Slower polling would leave gaps in the metric graphs."""
 Slowdown = Annotated[int, Meta(ge=1, le=MAX_SLOWDOWN)]
 MONITOR: Final = ""
-"""Observer name for ticks, which the monitor generates itself."""
+"""Placeholder server name for clock ticks, which the monitor generates itself."""
 
 HELIOS_SOURCE: Final = "helios"
-"""Default source name for addresses and observers."""
+"""Name of the default protocol, assumed for any address or server that does not specify one."""
 LOG_SOURCE: Final = "etcd logs"
 """Source name of the observations that versions before 0.9.0 imported from etcd logs."""
 
@@ -48,7 +48,7 @@ class Observation(Struct, frozen=True, gc=False):
 
     Attributes:
         observer: The name of the session that made the observation: its URL's `?node=` value if present, otherwise
-            host:port. Ticks use the name `MONITOR`.
+            host:port. The monitor's own clock ticks use a placeholder name (`MONITOR`).
         epoch: The 1-based connection number, or 0 before the first connection.
         received_ns: The wall-clock time, as `EpochNs`. Never decreases within a recording session.
         kind: The observation type.
@@ -248,10 +248,10 @@ _encode = msgspec.json.Encoder().encode
 
 
 def connection_observation(observer: str, epoch: int, received_ns: EpochNs, change: ConnectionChange) -> Observation:
-    """Create a CONNECTION observation.
+    """Create an observation that records a change in the monitor's connection to a server.
 
     Args:
-        observer: The session name, as in `Observation`.
+        observer: The name of the server's session, such as its host:port.
         epoch: The 1-based connection number, or 0 before the first connection.
         received_ns: The time of the change.
         change: The payload, which is encoded as JSON.

@@ -31,7 +31,7 @@ def names_text(names: Sequence[str], conjunction: str = "and") -> str:
 
 
 def members_text(names: Sequence[str], conjunction: str = "and") -> str:
-    """Join names like `names_text`, but abbreviate more than four as `node1, node2, node3 and 2 more`."""
+    """Join names into an English list, abbreviating more than four as `node1, node2, node3 and 2 more`."""
     return names_text(
         names if len(names) <= _MAX_NAMES else [*names[: _MAX_NAMES - 1], f"{len(names) - _MAX_NAMES + 1} more"],
         conjunction,

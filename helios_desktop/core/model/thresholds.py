@@ -12,7 +12,7 @@ CHANGE_PAUSE_NS: Final = 20 * NS
 """Maximum interval between membership changes that are grouped together."""
 CRASH_LOOP_NS: Final = 300 * NS
 CRASH_LOOP_RESTARTS: Final = 3
-"""Number of restarts within `CRASH_LOOP_NS` that counts as a crash loop.
+"""Number of restarts within the detection window (`CRASH_LOOP_NS`) that counts as a crash loop.
 
 Routine maintenance restarts a member fewer times than this.
 """

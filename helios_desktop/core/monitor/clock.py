@@ -85,9 +85,9 @@ def _kind_in(annotation: object) -> TimeKind | None:
 
 
 class Clock:
-    """A monitor's clock: a monotonic clock plus an offset, `shift_ns`.
+    """A monitor's clock: a monotonic clock plus an adjustable offset.
 
-    `now_ns` is not affected by changes to the system time, and only jumps when the monitor changes `shift_ns`.
+    The clock is not affected by changes to the system time, and only jumps when the monitor changes the offset.
 
     Args:
         steady_ns: The monotonic clock; see `make_clock`.
@@ -95,7 +95,7 @@ class Clock:
 
     Attributes:
         shift_ns: The offset added to the monotonic clock.
-        min_time_ns: Lower bound for observation timestamps, which must never decrease within a run.
+        min_time_ns: Lower bound for observation timestamps, which must never decrease within a recording run.
     """
 
     def __init__(self, steady_ns: Callable[[], EpochNs], wall_ns: Callable[[], EpochNs]) -> None:
@@ -105,14 +105,14 @@ class Clock:
         self.min_time_ns = 0
 
     def now_ns(self) -> EpochNs:
-        """Return the current time: the monotonic clock plus `shift_ns`."""
+        """Return the current time: the monotonic clock plus this clock's offset."""
         return self.steady_ns() + self.shift_ns
 
     def convert(self, observation: Observation) -> Observation:
-        """Convert an observation's timestamps from the monotonic clock to this clock by adding `shift_ns`.
+        """Convert an observation's timestamps from the monotonic clock to this clock by adding the offset.
 
-        The shifted `received_ns` is clamped to `min_time_ns`, so that time never runs backwards. Timestamps inside a
-        server's message are not changed.
+        The arrival time is clamped to a lower bound (`min_time_ns`), so that time never runs backwards. Timestamps
+        inside a server's message are not changed.
         """
         if not self.shift_ns:
             return observation

@@ -102,7 +102,7 @@ class ClusterCheck:
             self._on_change()
 
     async def run(self) -> None:
-        """Test all servers concurrently and populate `results`. If the test passes, also set `state`.
+        """Test all servers concurrently and populate `results`. If the test passes, also collect the cluster state.
 
         To avoid locking the account, a password goes to one server at a time until a server accepts it. After a
         refusal, the remaining servers are not tested.
@@ -170,7 +170,8 @@ def responding_members(state: ClusterState) -> dict[str, str]:
 def _is_complete(state: ClusterState) -> bool:
     """Return whether member discovery has finished.
 
-    The cluster's health must be known. Each member must either have responded or be known to be lost.
+    The cluster's health must be known. Each member must either have responded or be known to be unreachable or
+    partitioned.
     """
     lost = {member.id for member in state.health.members.values() if member.is_lost}
     return state.health.level is not Health.UNKNOWN and state.members.keys() <= lost | responding_members(state).keys()

@@ -14,8 +14,8 @@ from helios_protocol.timestamps import EpochNs
 class ClusterSource(Protocol):
     """Read-only view of a cluster's data.
 
-    `state` is replaced on each change, so it can be compared by identity. `log` and `series` grow in place, and are
-    replaced when a monitor starts a new run.
+    `state` is replaced on each change, so it can be compared by identity. The event log and time series grow in place,
+    and are replaced when a monitor starts a new recording run.
     """
 
     @property
@@ -24,7 +24,7 @@ class ClusterSource(Protocol):
 
     @property
     def state(self) -> ClusterState:
-        """The cluster state at `now_ns`."""
+        """The current cluster state, or the final state of a recording."""
 
     @property
     def log(self) -> EventLog:
@@ -38,7 +38,7 @@ class ClusterSource(Protocol):
     def recording_path(self) -> Path | None:
         """The path of the journal or recording, or None if nothing is recorded.
 
-        Read events that are no longer in `log` from this file. An event has the same number in both.
+        Use this file to read events that were evicted from the in-memory log. An event has the same number in both.
         """
 
     @property

@@ -21,7 +21,7 @@ from helios_protocol.timestamps import NS, EpochNs
 
 
 def check_plan(address: Address) -> Sequence[CheckStep]:
-    """Return the steps of `check` for this address, in order."""
+    """Return the connection test steps that apply to this address, in order."""
     return SOURCES[address.source].check_plan(address)
 
 
@@ -47,7 +47,7 @@ async def check(
         status_within_s: How long to wait for the first status.
 
     Yields:
-        One result per step of `check_plan`, as soon as it is known. If the stored secret is not approved for this
+        One result per step, as soon as it is known. If the stored secret is not approved for this
         server, a single failure is yielded instead.
     """
     # aiohttp takes 0.2 s to import, so it is imported after the dialog has been painted.

@@ -145,8 +145,9 @@ def _revision_differences(
     Once a member has applied all of a peer's committed entries, its revision should be at least as high as the peer's.
     A lower revision means that the data differs.
 
-    The fields of one status response are not read atomically, so three successive readings are needed. `first` supplies
-    the peer's commit index and revision, `second` the member's applied index, and `third` the member's revision.
+    The fields of one status response are not read atomically, so three successive responses are needed. `first`
+    supplies the peer's commit index and revision, `second` the member's applied index, and `third` the member's
+    revision.
     """
     differences = {}
     for node, other in permutations(third, 2):

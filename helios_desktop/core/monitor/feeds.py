@@ -1,6 +1,6 @@
 """Feeds that supply a monitor with observations, either from its own sessions or relayed by a gateway.
 
-A monitor starts with a `DirectFeed`. It switches to a `RelayedFeed` when the gateway sends a checkpoint (see
+A monitor starts with direct connections. It switches to relayed observations when the gateway sends a checkpoint (see
 `relay.py`). It switches back when the gateway sends an ordinary single-node message.
 """
 
@@ -41,7 +41,7 @@ _log = logging.getLogger(__name__)
 
 
 class FeedOwner(Protocol):
-    """The subset of the `Monitor` interface that feeds use.
+    """The subset of the `Monitor` interface used by the feeds that supply its observations.
 
     Attributes:
         clock: The monitor's clock.
@@ -84,15 +84,15 @@ class FeedOwner(Protocol):
     def fetch_missing_history(self) -> None:
         """Start a background download of the history that precedes the relaying gateway's last checkpoint.
 
-        This does nothing until the run created by `continue_from` has been written to the journal, so keep calling it.
-        At most one download is started per run.
+        This does nothing until the recording run that starts at that checkpoint has been written to the journal, so
+        keep calling it. At most one download is started per run.
         """
 
 
 class DirectFeed:
     """Feed that applies observations from the monitor's own connections, using the local clock.
 
-    Pass each observation to `on_observation`, and call `prepare_tick` before each tick.
+    Pass each observation to `on_observation`, and call `prepare_tick` before each clock tick.
 
     Args:
         owner: The monitor to update.
@@ -117,7 +117,7 @@ class DirectFeed:
             asyncio.get_running_loop().call_soon(self._flush_at_end_of_turn)
 
     def on_relayed(self, message: Checkpoint | Sequence[Observation]) -> None:
-        """Switch the monitor to a `RelayedFeed` if the relayed message is a checkpoint.
+        """Switch the monitor from direct to relayed observations if the gateway's message is a checkpoint.
 
         Relayed observations are ignored, because they can only be applied on top of the state in a checkpoint.
         """
@@ -126,9 +126,9 @@ class DirectFeed:
             _continue_from(message, self._owner)
 
     def prepare_tick(self) -> bool:
-        """Adjust the monitor's clock to any change in the system time. Call this before each tick.
+        """Adjust the monitor's clock to any change in the system time. Call this before each clock tick.
 
-        A change of `CLOCK_JUMP_NS` or more shifts all timestamps in the state and starts a new run in the journal.
+        A large change (`CLOCK_JUMP_NS` or more) shifts all timestamps in the state and starts a new recording run.
 
         Returns:
             Always True, meaning that the monitor must generate the tick itself.
@@ -166,7 +166,7 @@ class DirectFeed:
 
 
 class RelayedFeed:
-    """Feed that applies the observations and ticks relayed by a gateway, using the gateway's clock.
+    """Feed that applies the observations and clock ticks relayed by a gateway, using the gateway's clock.
 
     Pass relayed messages to `on_relayed`, and local observations to `on_observation`. A relayed checkpoint replaces
     the monitor's state, and the monitor then continues with a new `RelayedFeed`.
@@ -184,11 +184,11 @@ class RelayedFeed:
         self._held_checkpoint: Checkpoint | None = None
 
     def on_observation(self, observation: Observation) -> None:
-        """Handle a local tick, or an observation of this monitor's own connection to the relaying gateway.
+        """Handle a local clock tick, or an observation of this monitor's own connection to the relaying gateway.
 
-        Ticks are passed on to the monitor. If the gateway connection is lost, `is_cut_off` is set and every member's
-        connection is marked as lost too. A plain WebSocket message means that the gateway has stopped relaying, so the
-        monitor switches to a `DirectFeed` with an empty state.
+        - A tick is passed on to the monitor.
+        - A lost gateway connection sets `is_cut_off` and marks every member's connection as lost too.
+        - A plain WebSocket message means that relaying has stopped, so direct monitoring resumes with an empty state.
         """
         owner = self._owner
         if observation.kind is Kind.TICK:
@@ -239,7 +239,7 @@ class RelayedFeed:
             owner.fetch_missing_history()
 
     def prepare_tick(self) -> bool:
-        """Return whether the monitor must apply a `tick` observation itself. Call this whenever a tick is due.
+        """Return whether the monitor must generate its own clock tick. Call this whenever a tick is due.
 
         The gateway normally supplies the ticks, so the result is True only while the gateway connection is down.
         """
@@ -250,7 +250,10 @@ Feed = DirectFeed | RelayedFeed
 
 
 def _continue_from(checkpoint: Checkpoint, owner: FeedOwner) -> None:
-    """Restore a relayed checkpoint and switch to a new `RelayedFeed`. Invalid checkpoints are logged and ignored."""
+    """Restore a gateway's checkpoint and follow its relayed observations from there.
+
+    Invalid checkpoints are logged and ignored.
+    """
     try:
         if checkpoint.fold == FOLD_VERSION:
             state = restore_checked(checkpoint.state, FOLD_VERSION)

@@ -128,10 +128,10 @@ class FirstConnection:
         self.outage: ConnectionFailure | None = None
 
     def update(self, state: ClusterState, events: Iterable[Event]) -> None:
-        """Update `is_established`, `failure` and `outage` after an observation.
+        """Re-evaluate whether the connection has succeeded or failed after an observation.
 
-        Pass the resulting state and the events that the observation produced. Call this for ticks too, because they
-        drive the timeouts. Once `is_established` or `failure` is set, further calls do nothing.
+        Pass the resulting state and events. Call this for clock ticks too, because they drive the timeouts. After a
+        success or a fatal failure, further calls do nothing.
         """
         if self.is_established or self.failure is not None:
             return
@@ -163,7 +163,7 @@ class FirstConnection:
             self.outage = failure
 
     def timeout_failure(self) -> ConnectionFailure:
-        """Return the failure to report if the caller's own deadline passes before `is_established` is set."""
+        """Return the failure to report if the caller's own deadline passes before the connection succeeds."""
         errors = {name: self._failures.get(name) or self._missing_status(name) for name in self._state.observers}
         return _combined(errors, self._state.server) if errors else _no_connection()
 
@@ -213,7 +213,7 @@ class FirstConnection:
 
 
 def failure_message(observer: ObserverState) -> FailureMessage:
-    """Return the user-facing message for an observer's failed connection. The caller adds the server's address."""
+    """Return the user-facing message for a failed server connection. The caller adds the server's address."""
     detail = printable(observer.connection.detail).removeprefix(f"{observer.name}: ")
     return explain(observer.connection.cause, detail, observer.server, observer.connection.diagnosis)
 

@@ -119,7 +119,7 @@ class Fleet:
         return stop
 
     def find(self, config: ClusterConfig) -> OpenCluster | None:
-        """Return the open cluster whose `ClusterKey` matches `config`, or None. The demo never matches."""
+        """Return the open cluster that matches `config` by saved ID or address, or None. The demo never matches."""
         key = key_of(config)
         matches = (other for other in self._opened if other.demo is None and other.key.matches(key))
         # A match with the same saved ID wins over a match by address.
@@ -209,7 +209,7 @@ class Fleet:
     def _allow_typed_password(self, config: ClusterConfig) -> bool:
         """Allow a rejected password to be tried again if the user has just typed it.
 
-        Return True if the password was removed from `refused`.
+        Return True if the password was unblocked.
         """
         return config.credentials.is_typed and self.refused.allow(config.credentials)
 
@@ -313,7 +313,7 @@ class Fleet:
 
 
 def find_saved(clusters: Iterable[OpenCluster], saved_id: str) -> OpenCluster | None:
-    """Return the open cluster with this `SavedCluster.id`, or None."""
+    """Return the open cluster with the given saved-cluster ID, or None."""
     return next((cluster for cluster in clusters if cluster.config.saved_id == saved_id), None)
 
 

@@ -38,8 +38,8 @@ class ClusterKey(NamedTuple):
     """The identity of a cluster, used to match it to a journal.
 
     Attributes:
-        owner: An identifier that `key_of` derives from `SavedCluster.id`, or "" if the cluster is not saved.
-        places: The normalized address of each of the cluster's servers, as given by `Address.place`.
+        owner: An identifier derived from the saved cluster's ID, or "" if the cluster is not saved.
+        places: The normalized address of each of the cluster's servers.
     """
 
     owner: str
@@ -63,7 +63,7 @@ def parse_key(addresses: Iterable[str], saved_id: str = "") -> ClusterKey:
 
     Args:
         addresses: Strings accepted by `parse_addresses`. Invalid entries are skipped.
-        saved_id: The `SavedCluster.id`, or "" if the cluster is not saved.
+        saved_id: The saved cluster's ID, or "" if the cluster is not saved.
     """
     places: set[str] = set()
     for text in addresses:
@@ -83,7 +83,7 @@ class JournalInfo:
 
     Attributes:
         path: The path of the journal.
-        key: The cluster's identity, with the addresses from the last run. Empty if it cannot be read.
+        key: The cluster's identity, with the addresses from the last recording run. Empty if it cannot be read.
         about: The readable entries of the `meta` table.
         first_ns: Arrival time of the oldest observation, or 0 if there is none.
         last_ns: Arrival time of the last observation, or 0 if there is none. If `error` is set, the file's mtime.
@@ -202,7 +202,7 @@ def apply_retention(folder: Path, now_ns: EpochNs, age_s: float) -> None:
 
 
 def _without_overlaps(spans: Iterable[RunPart]) -> list[RunPart]:
-    """Sort the spans and trim overlaps, so that time recorded for several clusters at once is counted only once."""
+    """Sort recorded time ranges and trim overlaps, so that time covered by several journals only counts once."""
     merged: list[RunPart] = []
     for span in sorted(spans):
         end_ns = merged[-1].end_ns if merged else span.begin_ns

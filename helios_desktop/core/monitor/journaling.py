@@ -40,11 +40,10 @@ LOCK_POLL_S: Final = 1.0
 
 
 def describe_run(config: ClusterConfig, now_ns: EpochNs) -> RunInfo:
-    """Return the `RunInfo` for a `JournalAppender` that records a cluster.
+    """Build the metadata that a cluster's journal stores for a new recording run.
 
     Args:
-        config: The cluster. If it has simulated demo history (`seed_history`), the run is backdated to the start of
-            that history.
+        config: The cluster. If it has simulated demo history, the run is backdated to the start of that history.
         now_ns: The current time, which is the run's default start time.
     """
     about = _names(config)
@@ -153,7 +152,7 @@ def _sync_metadata(monitor: Monitor, appender: JournalAppender, history: Journal
     """Keep the journal's metadata in sync with the monitor.
 
     The metadata lists the cluster's current addresses. It also records whether the servers' clocks differ from the
-    local clock by more than a day, so that `apply_retention` does not delete data based on a wrong date.
+    local clock by more than a day, so that the retention policy does not delete data based on a wrong date.
     """
     config = monitor.config
     stored_differs: bool | None = None

@@ -34,7 +34,7 @@ _SOCKET_STARTS: Final = ("/", "@")
 Relative socket paths are not detected, because they can look like host:port.
 """
 _Members = Annotated[dict[str, Identity], msgspec.Meta(max_length=MAX_MEMBERS)]
-"""Format of the cache file: member identities, keyed by observer name.
+"""Format of the cache file: member identities, keyed by server name (such as host:port).
 
 The names contain no URL scheme, so a tampered file cannot disable TLS or switch to another protocol.
 """

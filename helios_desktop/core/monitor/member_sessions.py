@@ -93,7 +93,7 @@ class MemberSessions:
         on_relayed: Called with each message from a relaying gateway.
 
     Attributes:
-        by_name: The current sessions, by observer name.
+        by_name: The current sessions, by session name.
     """
 
     def __init__(
@@ -181,9 +181,9 @@ class MemberSessions:
                 session.skip_backoff()
 
     def retry_missing(self) -> None:
-        """Reconnect to unresponsive gateways that are due for a retry (see `due_for_retry`), skipping their backoff.
+        """Retry unresponsive gateways early, skipping their backoff. Call this once per second.
 
-        Call this once per second.
+        Each is retried about once per status period, as long as another gateway is reporting.
         """
         for name in due_for_retry(self._owner.state):
             if name in self.by_name:
@@ -192,16 +192,15 @@ class MemberSessions:
     def on_connection(self, observation: Observation) -> Observation:
         """Pass a connection change to the retry scheduler, and return the observation that the monitor should apply.
 
-        Call this for every `Kind.CONNECTION` observation. A session stops reconnecting when it enters `Phase.REJECTED`,
-        for example after a failed login. If a retry is scheduled for such a session, the returned observation reports
-        `Phase.BACKOFF` instead.
+        Call this for every connection change. A rejected session, such as one whose login failed, does not reconnect on
+        its own. If a retry is scheduled for it, the returned observation reports a backoff instead of the rejection.
         """
         name = observation.observer
         change = self._retries.on_change(name, connection_change(observation), self._steady_ns())
         return connection_observation(name, observation.epoch, observation.received_ns, change)
 
     def retry_rejected(self) -> None:
-        """Reconnect sessions that stopped in `Phase.REJECTED`, if a retry is due or the credentials have changed.
+        """Reconnect sessions that gave up after a rejection, if a retry is due or the credentials have changed.
 
         Call this about once per second.
         """
@@ -370,7 +369,7 @@ class MemberSessions:
         return session
 
     def stop(self, name: str) -> None:
-        """Stop and remove the session with this observer name. Raises `KeyError` if it is not in `by_name`."""
+        """Stop and remove the named session. Raises `KeyError` if there is no such session."""
         self.by_name.pop(name).stop()
         for by_session in (self._discovered, self._session_ends, self._limiters, self._targets):
             by_session.pop(name, None)
@@ -381,7 +380,7 @@ class MemberSessions:
         """Return whether a session may be started for a discovered member.
 
         Both the total number of sessions and the rate of new sessions are limited. This call counts against the rate
-        limit. If a limit is reached, the caller can try again later. An unsafe name (see `safe_name`) is always
+        limit. If a limit is reached, the caller can try again later. An unprintable or overlong name is always
         rejected.
         """
         if len(self.by_name) >= len(self._owner.config.addresses) + MAX_DISCOVERED_SESSIONS:
@@ -407,7 +406,8 @@ class MemberSessions:
     def follow_members(self) -> None:
         """Start a session per new member through the configured gateway, and stop the sessions of removed members.
 
-        Call it when `state.nodes` has changed. It does nothing unless one gateway serves all members with `?node=`.
+        Call it when the cluster's membership has changed. It does nothing unless one gateway serves all members with
+        `?node=`.
         """
         members = self._owner.state.nodes.keys()
         if not members or self._group is None or not self._follows_members:
@@ -504,9 +504,9 @@ class MemberSessions:
     # Polling
 
     def poll(self, now_ns: int) -> None:
-        """Tell each gateway session which message types to poll for, as determined by `messages_to_poll`.
+        """Tell each gateway session to poll for the subscribed message types that its gateway does not push.
 
-        Call this on each tick, with the time from `Monitor.now_ns`.
+        Call this on each clock tick, with the monitor's current time (`Monitor.now_ns`).
         """
         for name, session in self.by_name.items():
             observer = self._owner.state.observers.get(name)

@@ -62,7 +62,7 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
 TICK_OFFSET_NS: Final = 3 * NS // 10
-"""Delay between polling and the next tick, which gives the responses time to arrive."""
+"""Delay between polling and the next clock tick, which gives the responses time to arrive."""
 _SYSTEM_RANDOM: Final = random.SystemRandom()
 _PHASES_NS: Final = 2 * NS * MAX_SLOWDOWN
 _CONNECTING: Final = frozenset({Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING})
@@ -70,7 +70,7 @@ _SEED_BATCH: Final = 24
 """Batch size for applying the demo's simulated history. One batch takes about as long as one GUI frame."""
 _PROBE_S: Final = 0.1
 _STALL_NS: Final = NS
-"""Stall threshold: the event loop is considered stalled if a sleep of `_PROBE_S` actually takes this long."""
+"""Stall threshold: the event loop is considered stalled if a short sleep (`_PROBE_S`) actually takes this long."""
 HISTORY_NS: Final = 86_400 * NS
 """Length of history to backfill from a gateway."""
 RECENT_NS: Final = 900 * NS
@@ -82,7 +82,7 @@ _JOURNALED_BYTES: Final = 4 * 1024 * 1024
 """Memory budget of the event log if older events can be read from the journal."""
 _RECENT_BYTES: Final = 2 * 1024 * 1024
 _RECENT_EVENTS: Final = 2_000
-"""Event log capacity if `ClusterConfig.keeps_recent_only` is set.
+"""Event log capacity for a monitor that is configured to keep only the last few minutes in memory.
 
 Some events must stay in memory, because a later message can add details to an earlier event.
 """
@@ -176,7 +176,7 @@ class Monitor:
             on_relayed=self._on_relayed,
         )
         self._seed_observers: set[str] = set()
-        """Observers from the demo's simulated history whose live session is still connecting.
+        """Servers from the demo's simulated history whose live session is still connecting.
 
         Their "connecting" phases are suppressed, so that the switch to live data does not look like a reconnect.
         Connection failures are still reported.
@@ -195,7 +195,7 @@ class Monitor:
         self._topic_listeners: list[Callable[[], None]] = []
 
     def now_ns(self) -> EpochNs:
-        """Return the current time. System clock corrections take effect on the next tick."""
+        """Return the current time. System clock corrections take effect on the next clock tick."""
         return self.clock.now_ns()
 
     @property
@@ -239,7 +239,7 @@ class Monitor:
         return checkpoint_of(self._projection, {})
 
     async def apply_seed_history(self) -> None:
-        """Apply and record the demo's seed history (`config.seed_history`), if there is any.
+        """Apply and record the demo's simulated history, if there is any.
 
         Yields to the event loop between batches. Listeners are not called, so the history triggers no alerts. `run`
         calls this method automatically. Call it yourself only if the state is needed before connecting.
@@ -270,7 +270,7 @@ class Monitor:
             await asyncio.sleep(0)
 
     async def run(self) -> None:
-        """Connect to the cluster, and keep `state`, `log` and `series` up to date until cancelled.
+        """Connect to the cluster, and keep the state, event log and time series up to date until cancelled.
 
         Connection failures appear in `state`, and are not raised. An internal error, such as an exception from a
         listener, ends the call with an `ExceptionGroup`. Call `close_recording` afterwards.
@@ -322,7 +322,7 @@ class Monitor:
         return lambda: self._listeners.remove(listener)
 
     def listen_to_jumps(self, listener: Callable[[], None]) -> Callable[[], None]:
-        """Call `listener` when `log` and `series` are replaced, or older events are added to the journal.
+        """Call `listener` when the event log and time series are replaced, or the journal is backfilled.
 
         Returns a function that removes the listener.
         """
@@ -342,7 +342,7 @@ class Monitor:
         return self.config.topics
 
     def listen_to_topics(self, listener: Callable[[], None]) -> None:
-        """Call `listener` after each `subscribe`."""
+        """Call `listener` whenever the topic subscriptions are set."""
         self._topic_listeners.append(listener)
 
     def subscribe(self, topics: frozenset[Topic]) -> None:
@@ -359,7 +359,7 @@ class Monitor:
 
     @property
     def can_reconfigure(self) -> bool:
-        """Whether this monitor supports `reconfigure`.
+        """Whether new connection settings can be applied without replacing this monitor.
 
         The monitor must be running, and must connect directly to one Helios gateway per configured address.
         """
@@ -370,8 +370,9 @@ class Monitor:
     def reconfigure(self, config: ClusterConfig) -> bool:
         """Apply new connection settings, and replace only the affected sessions. Open incidents continue.
 
-        The settings are rejected if `can_reconfigure` is False. They are also rejected if `config` drops every server
-        that has reported a member list, because the new addresses could then belong to a different cluster.
+        The settings are rejected if this monitor cannot be changed in place (`can_reconfigure`). They are also rejected
+        if `config` drops every server that has reported a member list, because the new addresses could then belong to a
+        different cluster.
 
         Returns:
             Whether the settings were applied. If not, the caller must create a new monitor.
@@ -407,7 +408,7 @@ class Monitor:
 
     @property
     def can_compare_data(self) -> bool:
-        """Whether the cluster's source supports `compare_data`."""
+        """Whether this type of cluster supports comparing its members' data hashes."""
         return _connects_to_members(self.config)
 
     async def compare_data(self) -> ComparisonResult:
@@ -427,7 +428,7 @@ class Monitor:
     # Observations
 
     def _on_observation(self, observation: Observation) -> None:
-        """Pass a local observation to the feed, converting its timestamp from the monotonic clock."""
+        """Handle a clock tick or a local session's observation, converting its timestamp from the monotonic clock."""
         if observation.kind is Kind.CONNECTION:
             observation = self._sessions.on_connection(observation)
             if observation.observer in self._seed_observers and connection_change(observation).phase in _CONNECTING:
@@ -450,8 +451,8 @@ class Monitor:
         If `run` is called afterwards, it keeps the state's time up to date but opens no connections.
 
         Args:
-            name: The `ObserverState.name` under which the failure is shown if the state has no observer yet.
-            change: The connection failure, which is applied to every observer.
+            name: The server name under which the failure is shown if the state has no servers yet.
+            change: The connection failure, which is applied to every server.
         """
         self.feed = RelayedFeed(self)
         self.feed.on_observation(connection_observation(name, 0, self.now_ns(), change))
@@ -469,7 +470,7 @@ class Monitor:
             self._failure_task = self._group.create_task(_raise(error))
 
     def _apply_batch(self, observations: Sequence[Observation]) -> list[RecordedObservation]:
-        """Apply observations to the projection, and return them with their events.
+        """Apply observations to the cluster state, event log and time series, and return them with their events.
 
         If applying an observation raises an exception, the observation is skipped and its session is restarted. If
         there is no session to restart, the exception propagates.
@@ -531,7 +532,7 @@ class Monitor:
     # State replacement
 
     def continue_from(self, state: ClusterState, series: SeriesStore) -> None:
-        """Start a new run with the state and series from a relaying gateway's checkpoint.
+        """Start a new recording run with the state and series from a relaying gateway's checkpoint.
 
         If backfill is enabled (see the `fetch_history` argument), the time before the checkpoint is marked as a gap in
         the journal. `fetch_missing_history` fills that gap later.
@@ -544,10 +545,10 @@ class Monitor:
         self._projection.is_restored = True
 
     def fetch_missing_history(self) -> None:
-        """Start a background download of the gateway's history from before the last `continue_from`.
+        """Start a background download of the history that precedes the relaying gateway's last checkpoint.
 
-        This does nothing until the run created by `continue_from` has been written to the journal, so keep calling it.
-        At most one download is started per run.
+        This does nothing until the recording run that starts at that checkpoint has been written to the journal, so
+        keep calling it. At most one download is started per run.
         """
         if not self._unfetched_ns:
             return
@@ -638,7 +639,7 @@ def _connects_to_members(config: ClusterConfig) -> bool:
 
 
 def _until_tick_s(now_ns: int) -> float:
-    """Return the number of seconds until the next tick.
+    """Return the number of seconds until the next once-per-second clock tick.
 
     The result is at least 0.5, so that a timer that fires slightly early does not cause the same tick twice.
     """

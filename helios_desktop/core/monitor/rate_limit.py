@@ -62,10 +62,10 @@ class FixedWindowLimiter:
 
 
 def journal_bytes(applied: Iterable[RecordedObservation]) -> dict[str, int]:
-    """Estimate the uncompressed bytes that observations and their events add to a journal, by observer name.
+    """Estimate the uncompressed bytes that observations and their events add to a journal, by connection name.
 
-    An event stores copies of the messages that support it. If a tick triggered the event, each copy counts against the
-    observer that received the original message.
+    An event stores copies of the messages that support it. If the monitor's own timer triggered the event, each copy
+    counts against the connection that received the original message.
     """
     sizes: dict[str, int] = defaultdict(int)
     for recorded in applied:

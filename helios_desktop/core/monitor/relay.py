@@ -36,7 +36,7 @@ _MAX_LABEL: Final = 16
 
 
 def fold_version_of(protocol: str) -> int:
-    """Extract the `FOLD_VERSION` from a subprotocol such as "helios-observations-35", or return 0 if it has none."""
+    """Extract the reducer version from a subprotocol such as "helios-observations-35", or return 0 if it has none."""
     match = _ANY_PROTOCOL.fullmatch(protocol)
     return 0 if match is None else int(match[1])
 

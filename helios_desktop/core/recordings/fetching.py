@@ -1,6 +1,6 @@
 """Backfill a journal with history downloaded from a gateway, one hour at a time, newest first.
 
-When a gateway starts relaying its observations, the journal has a gap up to the gateway's checkpoint (see `NewRun`).
+When a gateway starts relaying its observations, the journal has a gap up to the gateway's checkpoint.
 `fetch_history` inserts each downloaded part at the end of that gap. If the download is interrupted, it resumes after
 the next reconnect.
 """
@@ -34,7 +34,7 @@ _log = logging.getLogger(__name__)
 
 
 async def fetch_history(journal: Path, download: Download, inserted: Callable[[], None]) -> None:
-    """Fill the journal's `NOT_FETCHED` gaps from a gateway's recording, newest first.
+    """Backfill the journal with the gateway's history that has not been downloaded yet, newest first.
 
     Args:
         journal: The journal that this process is recording.

@@ -136,10 +136,7 @@ class RecordingLoader:
 
 
 def version_notice(reader: JournalReader) -> str:
-    """Return a user-facing notice if any run was recorded by an older or newer reducer version.
-
-    The result is "" if all runs have the current `FOLD_VERSION`.
-    """
+    """Return a user-facing notice if any part of the recording was made by another reducer version, or "" if not."""
     others = {run.fold for run in reader.runs()} - {FOLD_VERSION}
     if not others:
         return ""

@@ -74,7 +74,7 @@ class ProjectionWriter:
         history_since_ns: EpochNs | None,
         about: Mapping[str, str],
     ) -> None:
-        """Start a new run in the journal, beginning with a checkpoint of `projection`.
+        """Start a new recording run in the journal, beginning with a checkpoint of `projection`.
 
         Call this when the state is replaced, either after a clock change or by a gateway's checkpoint.
 

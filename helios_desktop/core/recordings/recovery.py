@@ -1,6 +1,6 @@
 """Crash recovery: add the final checkpoint that a killed process did not write.
 
-Without it, reading the end of that run would require a replay from the last checkpoint on every startup.
+Without it, reading that process's final state would require a replay from the last checkpoint on every startup.
 """
 
 import logging
@@ -22,7 +22,7 @@ _log = logging.getLogger(__name__)
 
 
 def checkpoint_crashed_run(path: Path) -> None:
-    """Add a final checkpoint to a journal's last run if the recording process crashed. This call blocks.
+    """Add a final checkpoint to a journal if the last process that recorded to it crashed. This call blocks.
 
     The checkpoint is only an optimisation, so a journal that is missing, in use or damaged is left alone.
     """

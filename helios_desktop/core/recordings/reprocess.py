@@ -1,7 +1,7 @@
 """Regenerate a recording's events by replaying its observations into a new file.
 
-A slice that starts mid-run needs the preceding state, which is restored from a checkpoint or by replaying the earlier
-observations.
+Starting partway through a recording run requires the preceding state, which is restored from a checkpoint or by
+replaying the earlier observations.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -34,14 +34,14 @@ from helios_desktop.core.recordings.seek import ReplayStep, replay_steps, restor
 from helios_desktop.core.system.version import program_version
 
 _BATCH: Final = 1_000
-"""Number of observations between `OnProgress` calls."""
+"""Number of observations to process between progress callbacks."""
 OnProgress = Callable[[int], None]
 """Progress callback that receives the number of observations processed since the last call. May raise to cancel."""
 
 
 @dataclass(frozen=True)
 class SliceStart:
-    """The starting point for replaying a slice of a run.
+    """The starting point for replaying a slice of a recording run.
 
     Attributes:
         state: The state before the slice's first observation.
@@ -54,9 +54,9 @@ class SliceStart:
     samples: bytes
 
     def projection(self) -> ClusterProjection:
-        """Return a new `ClusterProjection` to apply the slice's observations to.
+        """Return a new projection to apply the slice's observations to.
 
-        It starts from `state`, and numbers its events from `next_event`. `samples` are not loaded.
+        It continues from the preceding state and event number, but has no graph samples.
         """
         return ClusterProjection(self.state, EventLog(start=self.next_event), SeriesStore(), is_restored=True)
 
@@ -156,7 +156,7 @@ def _advance(projection: ClusterProjection, steps: Iterable[ReplayStep], on_prog
 
 
 class RunWriter:
-    """Writer that applies one run's observations to a projection and stores the results.
+    """Writer that applies one recording run's observations to a projection and stores the results.
 
     Call `add` and then `finish`. When starting mid-run, call `add_checkpoint` first.
 

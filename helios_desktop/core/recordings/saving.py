@@ -138,11 +138,11 @@ def insert(source: Path, journal: Path, gap_since_ns: EpochNs, newer: RunKey | N
     Args:
         source: The downloaded part.
         journal: The journal that this process is recording.
-        gap_since_ns: The `RecordingGap.since_ns` that identifies the gap.
+        gap_since_ns: The gap's start time, which identifies it.
         newer: The result of the previous call for this gap, or None for the first call.
 
     Returns:
-        The oldest run inserted so far, to pass as `newer` with the next part, or None if there is none.
+        The oldest recording run inserted so far, to pass as `newer` with the next part, or None if there is none.
 
     Raises:
         RecordingError: `source` cannot be read, or cannot be inserted into the journal.
@@ -200,7 +200,7 @@ def _no_data_message(source: Path, *, has_bounds: bool) -> str:
 
 
 def all_slices(reader: JournalReader) -> list[TimeSlice]:
-    """Return one slice per run that has observations, covering the whole run. Raises `RecordingError` on damage."""
+    """Return a full-length slice of each non-empty recording run. Raises `RecordingError` if the file is damaged."""
     with reading(reader.path):
         return time_slices(reader, TimeWindow())
 
@@ -249,7 +249,7 @@ def _place_after(reader: JournalReader, earlier: CopyPart, part: CopyPart) -> Co
 
 
 def _is_same_run(last: TimeSlice, time_slice: TimeSlice) -> bool:
-    """Return whether two slices belong to the same run and have the same reducer version.
+    """Return whether two slices belong to the same recording run and have the same reducer version.
 
     If they do, replay can continue from one slice into the next.
     """
@@ -308,7 +308,7 @@ def _without_known_samples(states: Sequence[CheckpointRow], until_ns: int, known
 
 
 def reanalyze(source: Path, target: Path, now_ns: EpochNs, progress: Callable[[float], None]) -> Manifest:
-    """Regenerate a recording's events with `rebuild`, and return the new manifest.
+    """Regenerate a recording's events from its observations, and return the new manifest.
 
     Raises `RecordingError` if part of the recording was imported from logs, because rebuilding would drop that part's
     incidents.

@@ -1,6 +1,6 @@
 """Reconstruct the cluster state at any point in a recording, and look up related events.
 
-Seeking restores the nearest preceding checkpoint and replays the observations since then. Runs recorded with a
+Seeking restores the nearest preceding checkpoint and replays the observations since then. Parts recorded with a
 different reducer version keep their recorded events and incidents.
 """
 
@@ -38,7 +38,7 @@ from helios_desktop.core.model.observation import Observation
 from helios_protocol.timestamps import EpochNs
 
 _RECENT: Final = 10
-"""Number of recent leaderships and outages that `members_at` keeps when replaying.
+"""Number of recent leaderships and outages to keep when replaying only the members' state.
 
 Older entries are not needed to determine roles, the leader and write availability.
 """
@@ -80,17 +80,17 @@ class ReplayStep(Struct, frozen=True, gc=False):
 
 
 def replay_steps(reader: JournalReader, run: RunRow, after: int, until: int) -> Iterator[ReplayStep]:
-    """Read a range of observations for `apply_as_recorded`.
+    """Read a range of observations to replay.
 
     Args:
         reader: The open recording.
-        run: The run that contains the whole range.
+        run: The recording run that contains the whole range.
         after: The observation number after which to start.
         until: The last observation number to include.
 
     Returns:
-        One step for each observation. If the run was recorded with a different reducer version (`FOLD_VERSION`), each
-        step carries the recorded events. Otherwise its `events` is None, because replaying reproduces them.
+        One step for each observation. If the run was recorded with a different reducer version, each
+        step carries the recorded events. Otherwise the events are None, because replaying reproduces them.
     """
     if run.fold != FOLD_VERSION:
         recorded = reader.observations_with_events(after, until)
@@ -105,11 +105,12 @@ def position_at(reader: JournalReader, seq: int, checkpoints: int = 0) -> Replay
 
     Args:
         reader: The open recording.
-        seq: The observation's sequence number. A number before the first run selects that run's first observation.
+        seq: The observation's sequence number. A number before the start of the recording selects its first
+            observation.
         checkpoints: The number of checkpoints to load graph samples from. 0 selects the default, `SAMPLED_CHECKPOINTS`.
 
     Raises:
-        EmptyRecordingError: The recording has no run.
+        EmptyRecordingError: The recording is empty.
         sqlite3.Error: The file cannot be read.
     """
     runs = reader.runs()
@@ -132,7 +133,7 @@ def position_at(reader: JournalReader, seq: int, checkpoints: int = 0) -> Replay
 
 
 def state_at(reader: JournalReader, run: RunRow, seq: int) -> ClusterState:
-    """Return a run's state after observation `seq`. Unlike `position_at`, this does not restore the series.
+    """Return the cluster state after observation `seq` of a recording run, without restoring the graph series.
 
     Raises:
         sqlite3.Error: The file cannot be read.
@@ -144,7 +145,7 @@ def state_at(reader: JournalReader, run: RunRow, seq: int) -> ClusterState:
 def members_at(reader: JournalReader, seq: int, known: tuple[ClusterState, int] | None = None) -> ClusterState:
     """Return the state after observation `seq`, omitting incidents and old elections for speed.
 
-    For an unstable cluster, `state_at` spends most of its time on incidents and old elections.
+    For an unstable cluster, these account for most of the replay time.
 
     Args:
         reader: The open recording.
@@ -182,19 +183,19 @@ def _replay(state: ClusterState, steps: Iterable[ReplayStep]) -> ClusterState:
 def all_roles(
     reader: JournalReader, run: RunRow, first_ns: EpochNs, end: ClusterState
 ) -> Mapping[str, tuple[RoleSpan, ...]]:
-    """Return each node's role history, combining the spans in `end` with older spans from the run's checkpoints.
+    """Return each node's role history, extending the history in `end` with older entries from checkpoints.
 
-    A single state is not enough, because it keeps only the last `MAX_ROLE_SPANS` spans per node. A partitioned node
-    adds a span with every election that it starts, and can reach that limit in an hour.
+    A single state is not enough, because it keeps only the last `MAX_ROLE_SPANS` entries per node. A partitioned node
+    adds an entry with every election that it starts, and can reach that limit in an hour.
 
     Args:
         reader: The open recording.
-        run: The run that `end` belongs to.
-        first_ns: The time to extend the history back to. Earlier spans are not trimmed.
+        run: The recording run that `end` belongs to.
+        first_ns: The time to extend the history back to. Earlier entries are not trimmed.
         end: The state at the end of the time range.
 
     Returns:
-        The spans by node, oldest first, as far back as readable checkpoints reach.
+        The periods spent in each role, by node, oldest first, as far back as readable checkpoints reach.
     """
     found = dict(end.role_spans)
     while True:
@@ -248,7 +249,7 @@ def state_at_time(reader: JournalReader, at_ns: EpochNs) -> ClusterState:
 
 
 def run_of(runs: Sequence[RunRow], seq: int) -> RunRow:
-    """Return the run that contains an observation.
+    """Return the recording run that contains an observation.
 
     Args:
         runs: At least one run, oldest first, as returned by `JournalReader.runs`.
@@ -289,10 +290,11 @@ def _restore_series(reader: JournalReader, checkpoint: CheckpointRow, count: int
 
 
 def read_related_events(reader: JournalReader, number: int) -> tuple[RelatedEvent, ...] | None:
-    """Return the events most closely related to the given event, within `AROUND_NS` on either side.
+    """Return the events most closely related to the given event, within a window (`AROUND_NS`) on either side.
 
     Returns:
-        The notable events that `most_related` selects, or None if the event itself is not stored.
+        Up to `MAX_RELATED` events with a severity of notice or higher, oldest first, or None if the event itself is not
+        stored.
 
     Raises:
         sqlite3.Error: The file cannot be read.

@@ -27,7 +27,7 @@ class TimeParseError(ValueError):
 
 @dataclass(frozen=True)
 class TimeOfDay:
-    """A 24-hour time of day. `resolve` assigns it a time zone and a date within the recording."""
+    """A 24-hour time of day that has not yet been assigned a date or time zone."""
 
     hour: int
     minute: int

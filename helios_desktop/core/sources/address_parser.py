@@ -28,7 +28,7 @@ _LINK: Final = re.compile(r"helios://([a-z0-9.-]{1,253}|\[[0-9a-f:.]{2,45}\]):(\
 
 
 class LinkError(ValueError):
-    """Raised for an invalid link. The message is user-facing and never quotes the link."""
+    """Raised for an invalid `helios://` link. The message is user-facing and never quotes the link."""
 
 
 def parse_address(text: str) -> Address:
@@ -38,7 +38,7 @@ def parse_address(text: str) -> Address:
     `[fe80::1%eth0]:8080`. The scheme defaults to http for loopback addresses and to https otherwise. Surrounding quotes
     and known API paths are stripped.
 
-    Plugin sources are detected by scheme or by port (`Source.ports`). A Helios gateway that listens on a plugin's port
+    Plugin sources are detected by scheme or by port. A Helios gateway that listens on a plugin's port
     therefore needs an explicit `ws://` or `wss://`.
 
     Raises:
@@ -100,7 +100,7 @@ def parse_addresses(text: str) -> tuple[Address, ...]:
     """Parse a list of server addresses, preserving their order.
 
     Args:
-        text: One or more addresses for `parse_address`, separated by commas or whitespace. In
+        text: One or more addresses, separated by commas or whitespace. In
             `ssh://admin@one:2222,two`, later hosts inherit the scheme, user and port by default.
 
     Raises:

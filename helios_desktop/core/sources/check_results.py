@@ -16,7 +16,7 @@ STATUS_WITHIN_S: Final = 12.0
 
 
 class CheckStep(StrEnum):
-    """A connection check step. `Source.check_plan` selects and orders the steps for each source."""
+    """A step in a connection check. Each source chooses which steps to run, and in which order."""
 
     ADDRESS = "address"
     TLS = "tls"

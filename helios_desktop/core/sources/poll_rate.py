@@ -8,12 +8,12 @@ from helios_desktop.core.model.observation import MAX_SLOWDOWN
 from helios_protocol.timestamps import NS
 
 STABLE_LEVELS: Final = math.log2(MAX_SLOWDOWN)
-"""Highest `Throttle.level` that slows only stable clusters (clusters without an open incident)."""
+"""Highest throttle level that slows only clusters without an open incident."""
 MAX_LEVEL: Final = 2 * STABLE_LEVELS
 _START_INTERVAL_S: Final = 0.05
 """Interval between monitor starts, roughly the time needed for one cluster's TLS handshakes."""
 _SETTLING_NS: Final = 4 * NS
-"""Base delay before `PollRate.reported_slowdown` drops after polling has sped up.
+"""Base delay between speeding up polling and reporting the faster rate to the monitor.
 
 The actual delay is this value times the old slowdown. That leaves time for the poll that is already scheduled, and for
 two more at the faster rate.
@@ -50,7 +50,7 @@ class PollRate:
     """Polling rate shared by a cluster's sessions. Call `follow` to adapt the rate to the load.
 
     Args:
-        min_slowdown: Minimum `slowdown`, used when there is no overload. 1 is the normal rate.
+        min_slowdown: Minimum polling period multiplier, used when there is no overload. 1 is the normal rate.
         rank: Value in [0, 1). Clusters with a higher rank are slowed first.
 
     Attributes:
@@ -67,13 +67,13 @@ class PollRate:
         self._settled_ns = 0
 
     def follow(self, level: float, now_ns: int, *, is_stable: bool) -> None:
-        """Update `slowdown` and `reported_slowdown`. Call this about once per second.
+        """Adapt the polling rate to the current load. Call this about once per second.
 
         Args:
-            level: The current `Throttle.level`.
+            level: The shared throttle's current strength, where 0 is off.
             now_ns: The current time on the monitor's steady clock (`steady_ns`). Only differences matter.
-            is_stable: Whether the cluster has no open incident. A cluster with an incident is not slowed until `level`
-                exceeds `STABLE_LEVELS`.
+            is_stable: Whether the cluster has no open incident. A cluster with an incident is not slowed until the
+                stable clusters are fully throttled.
         """
         doublings = int(max(0.0, level if is_stable else level - STABLE_LEVELS) + self._rank)
         old_slowdown = self.slowdown

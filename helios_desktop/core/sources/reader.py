@@ -30,7 +30,7 @@ class ParseResult(Struct, Generic[M], frozen=True, gc=False):
         is_out_of_order: Whether the message was ignored as a duplicate or as stale.
         rtt_ns: Round-trip time measured by this observation, or None.
         clock_offset_ns: Clock offset (server minus local), or None if unknown. Only used if `rtt_ns` is set.
-        frame: The received message. It becomes an event unless `is_repeated` is set.
+        frame: The received message. It becomes an event unless it is a duplicate.
         is_repeated: Whether the message is a duplicate.
         lost: Number of messages lost before this one. None means no gap; 0 means a gap of unknown size.
         missed_statuses: Number of expected statuses missing before this one.
@@ -67,12 +67,12 @@ class Reader(Generic[M]):
     """Parser for one source's observations.
 
     Attributes:
-        memory: Type of the per-observer parser state: a frozen struct without required arguments. The state is stored
+        memory: Type of the per-server parser state: a frozen struct without required arguments. The state is stored
             in checkpoints. Its timestamp fields must be annotated as `EpochNs`, so that `monitor/clock.py` can adjust
             them after a clock change.
         capabilities: Default server capabilities, used until a `ParseResult` overrides them.
-        read: Parse function. Takes the state, the report, any observation except a tick, and the states of the source's
-            other observers. Must not raise on any input.
+        read: Parse function. Takes the state, the report, any observation except an evaluation tick, and the states of
+            the source's other servers. Must not raise on any input.
         status_message: Returns the last accepted Helios status in a parser state, if any.
     """
 

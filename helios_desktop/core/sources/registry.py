@@ -13,7 +13,7 @@ from helios_desktop.core.sources.readers import READERS
 from helios_desktop.core.sources.source import MemberSource, Source
 
 SOURCES: Final[dict[str, Source]] = {HELIOS.name: HELIOS}
-"""Sources by `Address.source`."""
+"""Registered sources (protocol clients), keyed by name."""
 
 read_frame: Final = decode
 """Decoder for all pushed messages.
@@ -39,7 +39,7 @@ def member_source() -> MemberSource | None:
 def is_message(observation: Observation) -> bool:
     """Return whether an observation counts as a message from the cluster.
 
-    Frames and REST responses count, except for the responses of a Helios gateway's admin API (`BODY_TYPES`).
+    Frames and REST responses count, except for the responses of a Helios gateway's admin API.
     """
     if observation.kind is Kind.REST:
         return observation.source.partition("?")[0] not in BODY_TYPES

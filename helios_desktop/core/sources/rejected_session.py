@@ -16,7 +16,7 @@ class RejectedSession:
     The cluster opens as usual, so its history stays readable and its other addresses keep working.
 
     Args:
-        source: The `Source.name` of the address.
+        source: Name of the server type, such as "etcd".
         failure: The reason for not connecting.
         options: The session's name, clock and observation callback.
     """

@@ -30,7 +30,10 @@ from helios_protocol.timestamps import EpochNs
 from helios_protocol.topics import ALL_TOPICS, Topic
 
 Download = Callable[[EpochNs, EpochNs, Path], Awaitable[bool]]
-"""Signature of `GatewaySession.download_recording`."""
+"""Function that downloads a time range of a gateway's recording to a file.
+
+It returns False if nothing was recorded in that range.
+"""
 
 
 @dataclass(frozen=True)
@@ -38,8 +41,8 @@ class Identity:
     """A member's stable identity, independent of its name and address.
 
     Attributes:
-        cluster_id: The ID of the member's cluster, from `MemberReport.cluster_id`.
-        member_id: The ID that the cluster's own tools use for the member, from `ListedMember.member_id`.
+        cluster_id: The ID of the member's cluster.
+        member_id: The ID that the cluster's own tools use for the member.
     """
 
     cluster_id: str
@@ -51,7 +54,7 @@ class SessionOptions:
     """Configuration and callbacks for a session. Sources ignore options that they do not support.
 
     Attributes:
-        name: Observer name attached to each observation.
+        name: The session's name, attached to each observation.
         on_observation: Called with each observation. Must return quickly, since it blocks receiving.
         now_ns: Returns the current time on a monotonic clock.
         rng: Source of retry jitter.
@@ -103,7 +106,7 @@ class SourceSession(Protocol):
         """Retry now instead of waiting for the backoff. Unlike `reconnect_now`, never repeat a refused login."""
 
     def disconnect(self) -> None:
-        """Disconnect, and stay offline until `reconnect_now`."""
+        """Disconnect, and stay offline until `reconnect_now` is called."""
 
     def stop(self) -> None:
         """Disconnect permanently, causing `run` to return."""
@@ -161,7 +164,7 @@ class ComparingSession(SourceSession, Protocol):
         """Request the server's latest revision and Raft indices. Raises `CallError` if the request fails."""
 
     async def read_data_hash(self, revision: int, comparison: int) -> None:
-        """Request a hash of the server's data, which arrives as an observation with a `DataHash`.
+        """Request a hash of the server's data. The result is delivered as an observation.
 
         The server reads its whole database to compute the hash.
 
@@ -181,7 +184,7 @@ class LocalAccess:
     String fields are empty if no value was found.
 
     Attributes:
-        addresses: The servers, as text for `parse_addresses`.
+        addresses: The server addresses, as unparsed text.
         ca_file: The path of the trusted certificates.
         cert_file: The path of the client certificate.
         key_file: The path of the client's private key.
@@ -256,7 +259,7 @@ class GatewaySource(Source):
 class MemberSource(Source):
     """A source that connects directly to cluster members.
 
-    Its sessions support `SessionOptions.on_members` and `SessionOptions.earlier`.
+    Its sessions can discover other members, and can detect that a different server has taken over a member's address.
 
     Attributes:
         open_session: Creates a session that can also hash the member's data.

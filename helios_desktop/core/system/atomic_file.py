@@ -34,13 +34,13 @@ class AtomicFile:
     Within the `with` block, write the content, then call `sync` and `commit`.
 
     Args:
-        path: The file to create or replace. Its folder must exist. For a link, the link's target is replaced.
+        path: The file to create or replace. Its folder must exist. For a symlink, the link's target is replaced.
 
     Attributes:
         file: The open temporary file, for writing bytes.
 
     Raises:
-        OSError: `path` is a folder, a device or a pipe, or a writer holds its `WriterLock`.
+        OSError: `path` is a folder, a device or a pipe, or a writer has locked it.
     """
 
     def __init__(self, path: Path) -> None:
@@ -67,7 +67,7 @@ class AtomicFile:
         self.file.close()
 
     def commit(self) -> None:
-        """Replace the target. Call `sync` first."""
+        """Atomically replace the target with the temporary file. Call `sync` first."""
         self._temporary.replace(self._path)
 
     def __exit__(self, *_exception: object) -> None:

@@ -11,8 +11,8 @@ from helios_system.root_safety import ignore_untrusted_folders
 def prepare_environment() -> None:
     """Adjust the environment variables at startup.
 
-    Repairs a missing or relative HOME, ignores untrusted folders (see `ignore_untrusted_folders`), and keeps numpy from
-    starting a thread pool.
+    Repairs a missing or relative HOME, and keeps numpy from starting a thread pool. When running as root, also ignores
+    home, XDG and temporary directories that other users can modify.
     """
     # We never multiply matrices, and starting numpy's BLAS thread for each core slows down startup.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")

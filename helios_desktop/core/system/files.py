@@ -70,7 +70,7 @@ def move_existing(path: Path) -> Path | None:
 
 
 def restore_moved(old: Path, path: Path) -> bool:
-    """Undo `move_existing`.
+    """Move a database and its sidecar files back from their hidden name to their original path.
 
     Args:
         old: The hidden path that `move_existing` returned.

@@ -46,7 +46,7 @@ def logging_to(path: Path, level: str) -> Iterator[None]:
 
     Args:
         path: The log file. Its folder is created. If the file cannot be opened, the records are discarded.
-        level: The lowest level to write; one of `LEVELS`.
+        level: The lowest level to write, such as "warning" (see `LEVELS`).
     """
     handler: logging.Handler
     try:

@@ -124,7 +124,7 @@ def exit_now(code: int) -> None:
 
 
 def start_exit_deadline(code: int) -> threading.Timer:
-    """Start and return a timer that calls `exit_now(code)` after `EXIT_DEADLINE_S` unless it is cancelled."""
+    """Start and return a cancellable timer that forces the process to exit with `code` after `EXIT_DEADLINE_S`."""
     deadline = threading.Timer(EXIT_DEADLINE_S, exit_now, [code])
     deadline.daemon = True
     deadline.start()

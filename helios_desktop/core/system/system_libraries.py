@@ -119,7 +119,7 @@ def install_command(packages: Iterable[str], *, prefix: str = "sudo ") -> str:
     If no known package manager is found, returns the apt-get command followed by "# on Debian or Ubuntu".
 
     Args:
-        packages: Package names from `package_here`. Duplicates are removed.
+        packages: Package names for this Linux distribution. Duplicates are removed.
         prefix: Prefix for each package manager command. Use "" for root.
     """
     manager = package_manager()

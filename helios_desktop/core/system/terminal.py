@@ -43,8 +43,8 @@ class _StandardError(io.FileIO):
 def prepare_streams() -> None:
     """Prepare `sys.stdout` and `sys.stderr`. Call this once, before anything is printed.
 
-    Replaces a missing stream with the null device, and calls `adapt_windows_streams`. Afterwards, stderr ignores write
-    errors unless it is a Windows console.
+    Replaces a missing stream with the null device, and makes Windows streams behave as on Unix. Afterwards, stderr
+    ignores write errors unless it is a Windows console.
     """
     # A shell can start the process with closed streams (`>&-`).
     for name in ("stdout", "stderr"):
@@ -119,12 +119,15 @@ def escaped_controls(text: str) -> str:
 
 
 def escaped_line(text: str) -> str:
-    """Escape untrusted text for display on a single line. Like `escaped`, but also escapes newlines and tabs."""
+    """Escape untrusted text, including its newlines and tabs, for display on a single terminal line."""
     return escaped(text).replace("\n", "\\n").replace("\t", "\\t")
 
 
 class EscapingStream:
-    """Stream wrapper that applies `escaped` to each write, so that untrusted text cannot control the terminal."""
+    """Stream wrapper that escapes control characters, so that untrusted text cannot control the terminal.
+
+    Numbers also lose their typographic formatting (see `escaped`).
+    """
 
     def __init__(self, stream: TextIO) -> None:
         self.stream = stream

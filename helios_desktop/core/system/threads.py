@@ -24,7 +24,7 @@ The limit prevents a deadlock if the loop is itself waiting for a resource that 
 """
 
 is_cancelled: Final[ContextVar[IsCancelled]] = ContextVar("is_cancelled", default=lambda: False)
-"""Cancellation check for the current `in_thread` job.
+"""Cancellation check for the job running in the current worker thread.
 
 `is_cancelled.get()()` returns True once the job is cancelled. Database reads run this check too, so a cancelled job
 that reads a recording gets `sqlite3.OperationalError`.
@@ -60,7 +60,7 @@ async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: Fa
 
 
 def _yielding_check(should_stop: IsCancelled, call_on_loop: Callable[[Callable[[], None]], object]) -> IsCancelled:
-    """Wrap `should_stop` so that it also yields to the event loop once every `SLICE_S`.
+    """Wrap `should_stop` so that it also yields to the event loop after each time slice (`SLICE_S`).
 
     This keeps the GUI responsive. Painting acquires the GIL hundreds of times, and would otherwise have to wait for the
     CPU-bound worker thread each time.
@@ -88,7 +88,7 @@ async def run_with_progress(
     progress: Progress,
     should_stop: IsCancelled = lambda: False,
 ) -> T:
-    """Run `work` with `in_thread`, and return its result.
+    """Run `work` in a thread with progress reporting, and return its result.
 
     Args:
         work: Receives a function to call with its progress from 0 to 1. It should call that function, and check

@@ -35,7 +35,7 @@ class ErrorReporter:
         return bool(self._reported)
 
     def report(self, error: BaseException | None) -> None:
-        """Log an error with its traceback and notify the user, once per distinct `error_identity`.
+        """Log an error with its traceback and notify the user, once per error type and source line.
 
         Without deduplication, an error in painting code would recur on every frame and flood the log.
         None, `SystemExit` and `KeyboardInterrupt` are ignored.

@@ -51,7 +51,7 @@ DERIVED_ROW_TYPES: Final = frozenset(
     {"leader_change", "term_change", "node_restarted", "node_crashed", "status_timeout", "connection_lost", "gap"}
     | {"connection_failed", "monitor_suspended", "subscription", "latency_rise", "latency_rise_ended"}
 )
-"""Event types whose rows are built by `DerivedRowBuilder`."""
+"""Event types whose timeline rows depend on other events, and are therefore built by `DerivedRowBuilder`."""
 _SAME_TIME_NS: Final = 12 * NS
 """Maximum time between two reports of the same event: two status intervals plus a margin."""
 _TOGETHER_NS: Final = 2 * NS
@@ -75,8 +75,8 @@ class PeriodIndex:
     def cover(self, name: str, period: RangeNs, late_ns: int = _SAME_TIME_NS) -> bool:
         """Return whether any range stored under `name` contains `period`.
 
-        To allow for reporting delays, `period` may start up to `_SAME_TIME_NS` before the range, and end up to
-        `late_ns` after it.
+        To allow for reporting delays, `period` may start slightly before the range (up to `_SAME_TIME_NS`), and end up
+        to `late_ns` after it.
         """
         starts_ns, ends_ns = self._periods.get(name, ((), ()))
         begun_count = bisect_right(starts_ns, period[0] + _SAME_TIME_NS)
@@ -149,7 +149,9 @@ class DerivedRowBuilder:
         return self._reported_wins
 
     def add(self, number: int, event: Event) -> None:
-        """Add an incident event, an election win or an event in `DERIVED_ROW_TYPES`. Other events are ignored.
+        """Add an event whose row depends on other events, and ignore all others.
+
+        The accepted events are incidents, election wins and the types in `DERIVED_ROW_TYPES`.
 
         Args:
             number: The event number, or -1 for an incident that predates the first event.
@@ -443,7 +445,7 @@ def _repeated_wins(wins: Iterable[Row]) -> set[str]:
 
 
 def _next_time(times_ns: Sequence[int], at_ns: int) -> int:
-    """Return the first entry of sorted `times_ns` at or after `at_ns`, or `_NO_END` if there is none."""
+    """Return the first entry of sorted `times_ns` at or after `at_ns`, or a far-future time (`_NO_END`) if none."""
     place = bisect_right(times_ns, at_ns - 1)
     return times_ns[place] if place < len(times_ns) else _NO_END
 

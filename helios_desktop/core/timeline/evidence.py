@@ -21,9 +21,9 @@ from helios_protocol.sorting import sorted_names
 MAX_EVIDENCE: Final = 4
 
 _GENERAL_CLUES: Final = {LOST_CLUE: 2, ELECTED_CLUE: 3, KEPT_RUNNING_CLUE: 4}
-"""Sort rank of each generic kind of clue.
+"""Sort rank of each generic kind of incident evidence.
 
-Ranks start at 2, because clues for the incident's main cause have rank 0, and clues for other causes have rank 1.
+Ranks start at 2, because evidence for the incident's main cause has rank 0, and evidence for other causes has rank 1.
 """
 
 
@@ -47,7 +47,7 @@ class _Candidate(NamedTuple):
     """A timestamped candidate for an incident's evidence list.
 
     `addition` is a sentence that names other affected members. It is stored separately, so that it is still shown if
-    `line.more` is dropped as a duplicate.
+    the line's explanation is dropped as a duplicate.
     """
 
     at_ns: int
@@ -56,9 +56,9 @@ class _Candidate(NamedTuple):
 
 
 def evidence_of(incident: Incident, state: ClusterState, zone: Zone) -> tuple[EvidenceLine, ...]:
-    """Return an incident's most relevant clues as evidence lines, oldest first.
+    """Return the most relevant evidence for an incident's diagnosis, oldest first.
 
-    If several members have the same clue, they are listed together on one line.
+    Members with the same evidence are listed together on one line.
     """
     clues_by_text: dict[str, list[Clue]] = {}
     for clue in _relevant_clues(incident):

@@ -38,7 +38,7 @@ class FaultBar(NamedTuple):
 
 
 def fault_bars(periods: Iterable[Row]) -> list[FaultBar]:
-    """Return a bar for each row of `Timeline.periods` that passes `has_bar`, oldest first."""
+    """Return chart bars for the outage and fault rows, oldest first. Long-running conditions get no bar."""
     rows = sorted(filter(has_bar, periods), key=attrgetter("at_ns"))
     return [_bar(row, _label(row), is_critical=_is_critical(row)) for row in rows]
 
@@ -77,8 +77,8 @@ def unusual_spans(periods: Iterable[Row]) -> list[RangeS]:
 def has_bar(row: Row) -> bool:
     """Return whether a row gets a fault bar on charts.
 
-    Outages and faults get a bar. The exception is long-running conditions: faults whose rule has an `incident_topic`
-    other than `HEALTH`.
+    Outages and faults get a bar. The exception is long-running conditions, which are tracked separately from health
+    incidents.
     """
     rule = None if row.fault is None else RULES.get(row.fault.cause)
     return is_fault_or_outage(row) and (rule is None or rule.incident_topic == HEALTH)

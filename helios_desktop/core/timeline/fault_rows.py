@@ -117,7 +117,7 @@ def _is_loss(fault: Fault, incident: Incident, until_ns: int) -> bool:
 def end_sentence(row: Row, zone: Zone) -> str:
     """Format the end time of a fault or outage, such as `Back at 10:12:26.`.
 
-    Returns "" if the row has no end time or no `end_label`.
+    Returns "" if the row has no end to report.
     """
     label = end_label(row)
     if row.end_ns is None or not label:
@@ -126,7 +126,7 @@ def end_sentence(row: Row, zone: Zone) -> str:
 
 
 def end_label(row: Row) -> str:
-    """Return the label that precedes the time in `end_sentence`, such as `Back at`."""
+    """Return the label for the end time of a fault or outage, such as `Back at`, or "" if there is no end to report."""
     if row.end_ns is None:
         return ""
     if row.type == "outage":
@@ -142,8 +142,8 @@ def end_label(row: Row) -> str:
 def _fault_kind(fault: Fault, incident: Incident) -> RowKind:
     """Return the category of a fault's timeline row.
 
-    The result is `STEPS` if another row reports the same fact, `OTHER` if the fault is planned or harmless, and
-    `FAULTS` otherwise.
+    The result is `STEPS` (a minor event) if another row reports the same fact, `OTHER` if the fault is planned or
+    harmless, and `FAULTS` otherwise.
     """
     if fault.cause == "leader_change" or (fault.cause == "membership_change" and fault.severity < Severity.WARNING):
         return RowKind.STEPS
@@ -219,7 +219,7 @@ def _outage_sentence(
 ) -> tuple[str, str]:
     """Describe an outage's effect on writes and the outage's cause.
 
-    Returns the headline (`Row.subject`) and the text that follows it (`Row.rest`).
+    Returns the row's headline and the text that follows it.
     """
     what = _effect(outage, is_lasting=is_lasting)
     nodes = nodes_of(causes)

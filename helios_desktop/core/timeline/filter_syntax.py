@@ -48,7 +48,7 @@ def parse_filter(text: str, data_ns: RangeNs = (0, 0), zone: Zone = UTC) -> Even
     """Parse a timeline filter expression.
 
     Args:
-        text: Terms separated by spaces: `key:a,b` with one of `KEYS`, words, phrases in quotes, and a
+        text: Terms separated by spaces: field filters such as `node:a,b` (see `KEYS`), words, phrases in quotes, and a
             `/regular expression/`. A leading `-` excludes a word, a phrase or the named values. "" selects everything.
         data_ns: The time range of the data, used to resolve times such as `10:30` and `30m`.
         zone: The time zone for times without an offset.

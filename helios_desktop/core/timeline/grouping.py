@@ -26,7 +26,7 @@ REPEAT_NS: Final = 300 * NS
 ELECTION_PAUSE_NS: Final = 30 * NS
 """Maximum interval between role changes in the same election: several times a typical election timeout."""
 _MAX_UNBUNDLED: Final = 100_000
-"""Number of rows after which `unbundled` stops expanding repeated events.
+"""Row count beyond which collapsed repeats are no longer expanded into separate rows.
 
 This is enough for a day of one error per second. The user can zoom in to see the rest.
 """
@@ -46,15 +46,15 @@ class RowGroup(NamedTuple):
 
     @property
     def table_row(self) -> Row:
-        """Variant of `row` without the end time in its text, for tables that have an end column."""
+        """Summary row without the end time in its text, for tables that have an end column."""
         return self.rows[0] if len(self.rows) == 1 else self.row
 
 
 def unbundled(rows: Iterable[Row]) -> list[Row]:
-    """Expand rows that contain repeats (`Row.repeats`) into one row per occurrence, newest first.
+    """Expand collapsed repeats into one row per occurrence, newest first.
 
-    `rows` must be newest first, as in `RowGroup.rows`. Once the result has `_MAX_UNBUNDLED` rows, the remaining rows
-    are added without being expanded.
+    `rows` must be newest first. Once the result reaches the size limit (`_MAX_UNBUNDLED`), the remaining rows are added
+    unexpanded.
     """
     found: list[Row] = []
     for row in rows:

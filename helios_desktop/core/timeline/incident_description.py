@@ -281,8 +281,8 @@ def _why(incident: Incident, rule: Rule, noun: str, *, is_lasting: bool) -> str:
 def _marks(record: IncidentRow, elections: Iterable[Row], zone: Zone) -> tuple[TimelineMark, ...]:
     """Return an incident's key moments, oldest first.
 
-    They come from the incident's timeline rows, from elections during the incident, and from clues that set
-    `Clue.mark`.
+    They come from the incident's timeline rows, from elections during the incident, and from evidence that has a marker
+    label.
     """
     incident = record.incident
     since_ns = min([incident.since_ns, *(outage.began_ns.earliest for outage in incident.outages)])
@@ -300,10 +300,9 @@ def _marks(record: IncidentRow, elections: Iterable[Row], zone: Zone) -> tuple[T
 
 
 def _graphs(incident: Incident, parts: Sequence[Part], state: ClusterState) -> tuple[str, ...]:
-    """Return the keys of the graphs to show for an incident.
+    """Return the keys of the graphs to show for an incident, ending with the commit rate graph.
 
-    Each rule that detected a fault has a list of graphs. The list is narrowed to the graphs that the rule's clues refer
-    to. If no clue refers to a listed graph, the whole list is used. The commit rate graph is always added last.
+    Each rule that detected a fault contributes the graphs that show its evidence, or all of its graphs if none do.
     """
     keys: list[str] = []
     for rule in (RULES[part[0].cause] for part in parts):

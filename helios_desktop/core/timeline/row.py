@@ -46,7 +46,7 @@ DEFAULT_KINDS: Final = ALL_KINDS - {RowKind.PERIODIC, RowKind.STEPS}
 CHIP_KINDS: Final = tuple(kind for kind in RowKind if kind not in {RowKind.NOTES, RowKind.OTHER, RowKind.STEPS})
 
 _REPEAT: Final = struct.Struct("qq")
-"""Binary layout of a `Row.repeats` entry: event time and event number."""
+"""Binary layout of a repeated event that is collapsed into a row: its time and event number."""
 _KINDS: Final = {
     "state_change": RowKind.ELECTIONS,
     "leader_change": RowKind.ELECTIONS,
@@ -245,11 +245,14 @@ class Query(Struct, frozen=True):
 
     @property
     def listed_kinds(self) -> frozenset[RowKind]:
-        """Effective row kinds. Defaults to `DEFAULT_KINDS`, or to all kinds if the filter names event types."""
+        """Row kinds to list, with the default applied.
+
+        By default, periodic messages and minor events are hidden unless the filter names event types.
+        """
         return self.kinds or (DEFAULT_KINDS if self.filter.types is None else ALL_KINDS)
 
     def matches_key(self, row: Row) -> bool:
-        """Return whether the row passes the `keys` restriction."""
+        """Return whether the row's key is among the requested keys, or True if keys are unrestricted."""
         return self.keys is None or row.key in self.keys
 
     def restricted_to(self, rows: Sequence[Row]) -> "Query":
@@ -267,7 +270,7 @@ class Query(Struct, frozen=True):
 def kind_of(event_type: str, *, is_derived: bool) -> RowKind:
     """Return the default category of an event's timeline row.
 
-    `DerivedRowBuilder` later changes it to `RowKind.STEPS` if another row already reports the same fact.
+    The row is later demoted to a minor event if another row already reports the same fact.
 
     Args:
         event_type: As in `Event.type`. An unknown type is `RowKind.OTHER`.

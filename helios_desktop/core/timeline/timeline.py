@@ -347,7 +347,7 @@ class Timeline:
         return [row.note for row in self._unindexed_rows if row.note is not None]
 
     def event(self, number: int) -> Event | None:
-        """Look up an event and its raw message by `Row.event`. Return None if it was evicted or deleted."""
+        """Look up an event and its raw message by event number. Return None if it was evicted or deleted."""
         event = self._index.cache.get(number)
         if event is None and self._reader is not None:
             return self._reader.event(number)

@@ -17,10 +17,10 @@ QUERIES: Final[dict[str, str]] = {
 
 
 def build_command(template: str, state: ClusterState, nodes: Sequence[str], period: str) -> str:
-    """Build a shell command from a `Step.command` template, targeting the first of `nodes`.
+    """Build the shell command for a troubleshooting step from its template, targeting the first of `nodes`.
 
-    A template that starts with `ON_HOST` must run on the member's machine. The command is then wrapped in `ssh`,
-    unless the host is local, unknown or not safe for a shell.
+    A command that must run on the member's machine (its template starts with `ON_HOST`) is wrapped in `ssh`, unless the
+    host is local, unknown or not shell-safe.
     """
     template = QUERIES.get(template, template)
     node = nodes[0] if nodes else ""

@@ -29,7 +29,7 @@ class CertificatePoller:
         self._due_ns = 0
 
     def make_due(self) -> None:
-        """Make the next `read_if_due` call check the certificate, which may have changed after a reconnect."""
+        """Force a check at the next poll, since the certificate may have changed after a reconnect."""
         self._due_ns = 0
 
     async def read_if_due(self, connector: Connector) -> str:

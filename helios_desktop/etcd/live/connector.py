@@ -98,7 +98,7 @@ class Connector:
         return others if user_port else (address, *others)
 
     async def open_metrics(self, port: Address, protocol: asyncio.Protocol) -> PortConnection:
-        """Connect `protocol` to one of `metrics_ports`, for HTTP/1.1."""
+        """Connect `protocol` to a candidate metrics port, for HTTP/1.1."""
         return await self._open(port, protocol, HTTP_1)
 
     async def _open(self, address: Address, protocol: asyncio.Protocol, alpn: str) -> PortConnection:

@@ -22,9 +22,9 @@ The sizes are internal to etcd and were measured. Links are not counted for othe
 """
 _JITTER_NS: Final = 3 * NS // 10
 _MAX_INTERVAL_NS: Final = 5 * NS
-"""Longest interval between two scrapes that is still usable for counting links.
+"""Longest interval between two metrics scrapes that is usable for counting working peer links.
 
-A longer interval would not reflect the links' current state. `with_interval` raises the limit if polling is slow.
+A longer interval would not reflect the links' current state. The limit is raised if polling is slow.
 """
 _KEPT_INTERVALS: Final = 6
 _SUCCESSIVE_NS: Final = range(20 * NS, 70 * NS)
@@ -43,7 +43,7 @@ _ROUNDING_MS: Final = 0.002
 
 
 class LinkBytes(Struct, frozen=True, gc=False):
-    """Number of link heartbeat bytes received between two scrapes.
+    """Number of heartbeat bytes received from peers between two metrics scrapes.
 
     The first scrape was no later than `since_ns`, and the second no earlier than `until_ns`.
     """
@@ -56,8 +56,8 @@ class LinkBytes(Struct, frozen=True, gc=False):
 def with_interval(intervals: Sequence[LinkBytes], new: LinkBytes, period_ns: int = 0) -> tuple[LinkBytes, ...]:
     """Return the most recent scrape intervals with `new` appended.
 
-    If `new` is too long to reflect the links' current state, all intervals are discarded. The limit is one second more
-    than the scrape period (`period_ns`), but at least `_MAX_INTERVAL_NS`.
+    If `new` is too long to reflect the peer links' current state, all intervals are discarded. The limit is one second
+    more than the scrape period (`period_ns`), but at least `_MAX_INTERVAL_NS`.
     """
     is_recent = new.until_ns - new.since_ns <= max(_MAX_INTERVAL_NS, period_ns + NS)
     return (*intervals[1 - _KEPT_INTERVALS :], new) if is_recent else ()

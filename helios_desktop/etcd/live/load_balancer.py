@@ -46,7 +46,7 @@ def balanced_address(balancer: Address, member_id: str) -> Address:
 
 
 def member_behind(address: Address) -> str:
-    """Extract the decimal member ID from an address built by `balanced_address`, or return "" for other addresses."""
+    """Return the decimal ID of the member that a load-balanced address targets, or "" for other addresses."""
     match = _PATH.fullmatch(address.path)
     return "" if match is None else str(int(match[1], 16))
 

@@ -32,7 +32,7 @@ _MAX_ADDRESSES: Final = 4
 FOLLOWER_LIST_POLLS: Final = 4
 """Number of status polls after which any newly applied entry triggers a refresh of a follower's member list.
 
-`may_list_differ` detects membership changes by comparing the revision with the applied index. etcd does not read the
+Membership changes are normally detected by comparing the revision with the applied index. etcd does not read the
 two atomically, so a concurrent write can hide a change.
 """
 
@@ -157,14 +157,13 @@ class MemberFinder:
 
 
 def may_list_differ(before: StatusResponse | None, status: StatusResponse, polls: int) -> bool:
-    """Return whether the member list might have changed between `before` and `status`.
+    """Return whether the member list might have changed since `before`, which was `polls` polls ago.
 
-    A write increases both the applied index and the revision, but a membership change increases only the index. The
-    result is therefore True if the two grew by different amounts.
+    A write increases both the applied index and the revision, but a membership change increases only the index. Unequal
+    growth therefore suggests a change.
 
-    That comparison can miss a change, so it is only trusted for a follower, and only until `FOLLOWER_LIST_POLLS` is
-    reached. Otherwise, the result is True whenever the applied index has changed. `polls` is the number of polls since
-    `before`.
+    This test can miss a change, so it is only trusted for followers, and only for a few polls (`FOLLOWER_LIST_POLLS`).
+    Otherwise, any newly applied entry counts as a possible change.
     """
     if before is None:
         return True

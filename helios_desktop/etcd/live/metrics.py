@@ -142,7 +142,7 @@ class Scrape(Struct, frozen=True, gc=False, omit_defaults=True):
 
     Attributes:
         values: The gauge values and the counter increases since the previous scrape. Zeros are omitted, except for the
-            gauges in `FIELDS`.
+            gauges that map directly to `Measurement` fields.
         interval_ms: The time since the previous scrape, or None if this is the first for the process.
         uptime_s: The process uptime, or None if unknown.
     """
@@ -191,9 +191,9 @@ def read_metrics(text: str, member_id: str = "") -> Metrics:
 def scrape_of(
     before: Metrics | None, after: Metrics, *, took_ms: float, interval_ms: float, now_s: int | None
 ) -> Scrape:
-    """Build a `Scrape` from two consecutive readings.
+    """Compute the gauges and counter increases to record from two consecutive `/metrics` responses.
 
-    The result has only gauges if `before` is None or if the member restarted between the readings. `now_s` is the time
+    The result has only gauges if `before` is None or if the member restarted in between. `now_s` is the time
     on the member's clock, used to compute its uptime.
     """
     gauges = {
@@ -223,7 +223,7 @@ def _rounded(name: str, value: float) -> float:
 
 
 def fields_of(scrape: Scrape) -> dict[str, int]:
-    """Return the scrape's `FIELDS` values, keyed by `Measurement` field name."""
+    """Return the scraped values that map directly to `Measurement` fields, keyed by field name."""
     return {FIELDS[name].field: round(value) for name, value in scrape.values.items() if name in FIELDS}
 
 

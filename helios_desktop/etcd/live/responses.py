@@ -26,15 +26,14 @@ MEMBER_LIST: Final = "POST /v3/cluster/member/list"
 METRICS: Final = "GET /metrics"
 DATA_HASH: Final = "POST /v3/maintenance/hashkv"
 CERTIFICATE: Final = "TLS certificate"
-"""`Observation.source` value for a certificate's expiry time.
+"""Source label for observations of a certificate's expiry time.
 
 The time is read from the TLS handshake, and is given in seconds since the epoch.
 """
 POLL_RATE: Final = "Polling pace"
-"""`Observation.source` value for a change of poll rate.
+"""Source label for observations of a poll rate change.
 
-The payload is a `ConnectionChange` whose `slowdown` is the new polling interval multiplier. The connection phase is
-unchanged.
+The payload is a `ConnectionChange` with the new polling interval multiplier. The connection phase is unchanged.
 """
 STATUS_PERIOD_NS: Final = NS
 METRICS_PERIOD_NS: Final = 2 * NS
@@ -94,11 +93,11 @@ class Member(Struct, frozen=True, gc=False):
 
 
 class MemberList(Struct, frozen=True, gc=False):
-    """The response to `MEMBER_LIST`.
+    """etcd's response to a member list request.
 
     Attributes:
-        is_partial: Whether members may be missing. Behind a proxy that lists only itself, `synthesize_member_list`
-            builds the list from the members seen so far.
+        is_partial: Whether members may be missing. Behind a proxy that lists only itself, the list is built from the
+            members seen so far.
     """
 
     header: ResponseHeader = ResponseHeader()
@@ -112,8 +111,8 @@ class MemberList(Struct, frozen=True, gc=False):
     def names(self) -> Mapping[str, str]:
         """Map member IDs to names.
 
-        A member's `node_id` is used if it is set. Otherwise, a name that is empty, duplicated or altered by `safe_name`
-        is replaced by the hexadecimal ID.
+        A name already assigned by the application takes precedence. If etcd's name is empty, duplicated, unprintable or
+        too long, the hexadecimal ID is used instead.
         """
         names = {member.id: member.node_id for member in self.members}
         if all(names.values()):
@@ -130,10 +129,10 @@ class MemberList(Struct, frozen=True, gc=False):
         return names
 
     def identified(self, before: "MemberList") -> "MemberList":
-        """Return a copy of the list in which every member has a `node_id`.
+        """Return a copy of the list with an application-level name (`node_id`) assigned to every member.
 
-        A member keeps its `node_id` from the previous list, `before`, unless it was renamed. This keeps the leader's
-        `node_id` stable when another member with the same name is added or removed.
+        Names carry over from the previous list, `before`, unless the member was renamed. This keeps the leader's name
+        stable when another member with the same etcd name is added or removed.
         """
         old_ids = {(member.id, member.name): member.node_id for member in before.members if member.node_id}
         kept_ids = {member.id: node for member in self.members if (node := old_ids.get((member.id, member.name)))}
@@ -153,7 +152,7 @@ class MemberList(Struct, frozen=True, gc=False):
 
 
 class StatusResponse(Struct, frozen=True, gc=False, rename="camel"):
-    """The response to `STATUS`. `leader` is "0" if the member has no leader, and `errors` includes alarms."""
+    """etcd's status response. `leader` is "0" if the member has no leader, and `errors` includes alarms."""
 
     header: ResponseHeader = ResponseHeader()
     leader: Text = "0"
@@ -203,7 +202,7 @@ class TimedStatus(Struct, frozen=True, gc=False):
 
 
 class DataHashResult(Struct, frozen=True, gc=False):
-    """The response to `DATA_HASH`."""
+    """etcd's response to a `HashKV` request, which hashes the key-value store."""
 
     hash: BoundedInt = 0
     compact_revision: Text = "0"

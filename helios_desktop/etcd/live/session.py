@@ -136,7 +136,7 @@ class EtcdSession:
         self._members = MemberList()
         self._members_text: str | None = None
         self._listed_at: StatusResponse | None = None
-        """The status when `_members` was fetched. Later statuses are compared with it to detect a stale list.
+        """Status at the time of the last member list fetch, used to detect a stale list.
 
         None if no status was available, or if the list was synthesized behind a proxy. A synthesized list can change
         without a Raft log entry, so statuses would not reveal the change.
@@ -145,7 +145,7 @@ class EtcdSession:
 
         self._metrics: Metrics | None = None
         self._metrics_ns = 0
-        """Arrival time of `_metrics`."""
+        """Arrival time of the last recorded metrics response."""
         self._responded_ns = 0
         """Time of the last metrics response, even if it was not emitted as an observation."""
         self._next_metrics_ns = 0
@@ -219,7 +219,7 @@ class EtcdSession:
         self._wake_up.set()
 
     def disconnect(self) -> None:
-        """Stop polling until `reconnect_now`."""
+        """Stop polling until a reconnect is requested."""
         if self._phase is not Phase.CLOSED:
             self._announce(Phase.CLOSED, Failure(Cause.ASKED))
             self._was_closed.set()

@@ -69,7 +69,7 @@ class Alerting(QObject):
     closed = Signal(object)
     """Emitted with an `OpenCluster` when it is closed and its alerts are discarded."""
     changed = Signal()
-    """Emitted when `all` changes."""
+    """Emitted when any cluster's active or resolved alerts change."""
 
     def __init__(
         self,

@@ -99,7 +99,7 @@ class AppComponents:
     def start_session(self, request: OpenRequest) -> None:
         """Start saving the list of open clusters to the session file whenever it changes.
 
-        The previous session's clusters are reopened if the `window.reopen` setting is on and `request` names no
+        The previous session's clusters are reopened if the `window.reopen` setting is on, unless `request` names a
         cluster, recording or link.
         """
         has_request = request.recording or request.source.is_given or request.link

@@ -37,7 +37,7 @@ async def take_screenshot(window: MainWindow, screenshot: Screenshot) -> None:
 
 
 async def _wait_until_loaded(window: MainWindow) -> None:
-    """Wait for the panels' background reads, which can outlast `Screenshot.after_s` on a busy machine."""
+    """Wait for the panels' background reads, which can outlast the screenshot delay on a busy machine."""
     panels = window.panels
     deadline_s = time.monotonic() + _LOAD_TIMEOUT_S
     for part in (window.view, panels.timeline, panels.charts):

@@ -36,7 +36,7 @@ class LastCluster(Struct, frozen=True, omit_defaults=True):
     """A cluster entry in the session file.
 
     Attributes:
-        saved_cluster: The connection settings, or None for the demo. If `saved_cluster.id` is set, the latest settings
+        saved_cluster: The connection settings, or None for the demo. If the cluster has been saved, the latest settings
             are loaded from the saved cluster store instead.
         is_shown: Whether this was the last displayed cluster.
     """
@@ -51,7 +51,7 @@ class LastSession(Struct, frozen=True, omit_defaults=True):
     Attributes:
         clusters: The clusters that were open, in order.
         attempts: Counter that detects a crash loop. It is incremented before each restore, and reset on a clean exit or
-            after `SUCCESS_AFTER_S` without a crash.
+            after running long enough without a crash (`SUCCESS_AFTER_S`).
     """
 
     clusters: tuple[LastCluster, ...] = ()

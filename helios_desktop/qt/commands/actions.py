@@ -41,7 +41,7 @@ Requirement = Callable[[ActionContext], str]
 
 
 def always_available(_context: ActionContext) -> str:
-    """Return "" unconditionally. Used as the default `Requirement`."""
+    """Return "", meaning that there is no reason to disable the action. Used as the default availability check."""
     return ""
 
 

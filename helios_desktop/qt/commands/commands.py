@@ -82,7 +82,7 @@ class Commands(QObject):
     def title(self, action: Action) -> str:
         """Return the action's current title, without the `&` mnemonic marker.
 
-        The title may depend on the context last passed to `set_context`.
+        The title may depend on the displayed page or cluster.
         """
         return plain_title(self._title_with_mnemonic(action))
 

@@ -72,7 +72,7 @@ class DocsDialog(QDialog):
         resize_to_screen(self, 1080, 720)
 
     def show_page(self, name: str) -> None:
-        """Show a page, given its path relative to the docs directory, such as `TUTORIAL`."""
+        """Show a page, given its path relative to the docs directory, such as `tutorial.md`."""
         self.pages.setCurrentItem(self._items[_docs_folder() / name])
 
     def _add_group(self, caption: str, paths: list[Path]) -> None:

@@ -25,7 +25,7 @@ _TLS_OPTIONS: Final = {
 def send_secret_box(config: ClusterConfig, parent: QWidget) -> QMessageBox:
     """Return a message box that asks whether to send the stored password or token to unapproved hosts.
 
-    The hosts come from `config.unapproved`. The box's result is `YES` if the user clicks *Send*.
+    The box's result is `YES` if the user clicks *Send*.
     """
     secret = "password" if config.credentials.password else "token"
     hosts = dict.fromkeys(destination.host for destination in config.unapproved)
@@ -51,7 +51,7 @@ def one_off_options(saved: SavedCluster, in_use: SavedCluster, entered: SavedClu
 def save_options_box(cluster: SavedCluster, options: Iterable[str], parent: QWidget) -> QMessageBox:
     """Return a message box that asks whether to save TLS options that were given only for this run.
 
-    `options` contains the field names from `one_off_options`. The box's result is `YES`, `NO` or *Cancel*.
+    `options` names the overridden fields of `cluster`. The box's result is `YES`, `NO` or *Cancel*.
     """
     values = {name: getattr(cluster, name) for name in options}
     lines = [_TLS_OPTIONS[name].format(value) for name, value in values.items() if value]

@@ -27,7 +27,7 @@ class FileNote(NamedTuple):
 
 
 class _UnusableError(Exception):
-    """Raised when a TLS file cannot be read. The message is used as the `FileNote` text."""
+    """Raised when a TLS file cannot be read. The message is shown below the file's form field."""
 
 
 def describe_certificate(path: str, now_s: float, *, is_client: bool) -> FileNote:

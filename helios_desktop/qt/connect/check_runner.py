@@ -91,7 +91,7 @@ class ConnectionTest(QWidget):
         return self._task is not None
 
     def start(self, config: ClusterConfig, new_addresses: Sequence[Address]) -> None:
-        """Start a `ClusterCheck` in the background, cancelling any test in progress.
+        """Start a connection test in the background, cancelling any test in progress.
 
         `new_addresses` are the addresses that the user has just entered. They might be mistyped, so a failure to reach
         them is not assumed to be an outage.

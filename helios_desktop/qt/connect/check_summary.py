@@ -32,7 +32,7 @@ _PHRASES: Final = {
 }
 """The (success, failure) labels for the steps of a connection test.
 
-A step without an entry gets no result row when it passes, but is still included in `details_text`.
+A step without an entry gets no result row when it passes, but is still included in the plain-text details.
 """
 _TITLES: Final = {
     Cause.INTERCEPTED: "A proxy or web server responded",
@@ -289,8 +289,8 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
 def _failure_detail(check: ClusterCheck, failure: CheckResult, reason: str) -> str:
     """Return the explanation of a failed connection test.
 
-    If `failure` affects only some of the servers, the text lists them. That list is omitted for rejected credentials.
-    Servers that failed for another reason are listed separately.
+    If `failure` affects only some servers, they are named, unless the cause is rejected credentials. Servers that
+    failed for another reason are listed separately.
     """
     if not failure.title:
         detail = failure.text

@@ -160,9 +160,8 @@ def plain_text_warning(host: str) -> str:
 def missing_gateways(monitor: Monitor) -> dict[str, str]:
     """Map each member without a configured gateway to a guessed address, or to "" if there is no guess.
 
-    A gateway is unidentified until it reports a node ID, and could belong to any of these members. The result
-    is therefore empty while an unidentified gateway is making its first connection attempt. It is also empty if there
-    are at least as many unidentified gateways as members without a gateway.
+    A gateway that has not reported its node ID could belong to any of these members. The result is therefore empty if
+    such gateways could cover them all, or while one is still on its first connection attempt.
     """
     state = monitor.state
     if monitor.is_relayed or monitor.config.follows_members or state.is_simulated or state.lists_servers:

@@ -162,7 +162,7 @@ class ConnectController:
     def log_in_now(self, config: ClusterConfig) -> None:
         """Prompt for credentials for `config` in the Connect dialog, then connect. Does not block.
 
-        Intended for clusters specified on the command line. Unlike `log_in_again`, this cancels any open Connect
+        Intended for clusters specified on the command line. Unlike `log_in_again`, the request cancels any open Connect
         dialog and is queued if the controller is busy.
         """
         for dialog in self._window.findChildren(ConnectDialog):

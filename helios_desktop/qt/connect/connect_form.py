@@ -142,7 +142,7 @@ class ConnectForm(QWidget):
         """Focus a field and show an error below it until the next edit.
 
         Args:
-            name: A key of `rows`, or "files" for the first TLS file field that fails validation.
+            name: The field's name, or "files" for the first TLS file field that fails validation.
             message: The error message. With "files", that field's own validation error is shown instead, if any.
         """
         if name == "files":

@@ -1,4 +1,4 @@
-"""Canvas widget that lays out and draws the lanes, graphs, legends and time axis."""
+"""Canvas widget that lays out and draws the role and fault swimlanes, graphs, legends and time axis."""
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
@@ -69,8 +69,8 @@ _STABLE_REDRAW_NS: Final = 4_900_000_000
 _STABLE_STEPS: Final = 60
 """Divisor that converts the visible time span to the redraw interval while the cluster is stable.
 
-For example, a 2 min range is redrawn every 2 s. The interval is clamped to between `_REDRAW_NS` and
-`_STABLE_REDRAW_NS`.
+For example, a 2 min range is redrawn every 2 s. The interval has a minimum (`_REDRAW_NS`) and a maximum
+(`_STABLE_REDRAW_NS`).
 """
 _MAX_PLOT_AGE_NS: Final = 30 * NS
 """Maximum interval between replots, even if the graph has scrolled by less than a pixel."""
@@ -89,7 +89,7 @@ class GraphCanvas(QWidget):
 
     heights_changed = Signal()
     updated = Signal()
-    """Emitted when `data` or the set of visible graphs changes."""
+    """Emitted when the plotted data or the set of visible graphs changes."""
 
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__()
@@ -138,9 +138,9 @@ class GraphCanvas(QWidget):
         # Layout
         self.gutter = 0
         self.max_lanes_px = 0
-        """Height available for lanes. The parent sets this before reading `lanes_px`."""
+        """Height available for the swimlanes above the graphs. The parent sets this before querying their height."""
         self.lanes_gap_px = 0
-        """Space between the lanes and the first graph's title. Set by the parent widget."""
+        """Space between the swimlanes and the first graph's title. Set by the parent widget."""
         self._graph_px = 100
         self._lanes_px = 0
         self._names_px = 0
@@ -170,8 +170,8 @@ class GraphCanvas(QWidget):
         """Set and persist the latency graph's RPC type and statistic, and redraw it with all lines visible.
 
         Args:
-            rpc: A key of `selection.latencies`, such as "append_entries".
-            statistic: One of `selection.latencies[rpc]`, such as "p99".
+            rpc: An available RPC type, such as "append_entries".
+            statistic: A statistic available for that RPC type, such as "p99".
         """
         self.selection.choose_latency(rpc, statistic)
         self.view.navigator.isolate(LATENCY, None)
@@ -195,12 +195,12 @@ class GraphCanvas(QWidget):
 
     @property
     def lanes_px(self) -> int:
-        """The height of the lanes, including the gap below them."""
+        """Height of the role and fault swimlanes, including the gap below them."""
         count = len(self.node_lanes) or SUMMARY_LANES
         return count * self._dimensions.lane + self.lanes_gap_px
 
     def set_heights(self, graphs: int, graph_px: int) -> None:
-        """Set the canvas height to fit the lanes and plots, and redraw.
+        """Set the canvas height to fit the swimlanes and plots, and redraw.
 
         Args:
             graphs: The maximum number of graphs to show.
@@ -220,7 +220,7 @@ class GraphCanvas(QWidget):
         """Expand one graph to fill the graph area, and take the keyboard focus.
 
         Args:
-            key: The `GraphDefinition.key` of a shown graph, such as "latency", or None to show all graphs.
+            key: The key of a shown graph, such as "latency", or None to show all graphs.
         """
         self.view.navigator.enlarge(key)
         self.setFocus()
@@ -334,7 +334,7 @@ class GraphCanvas(QWidget):
         return super().event(event)
 
     def show_rows(self, notes: Sequence[Note], periods: Sequence[Row]) -> None:
-        """Overlay the timeline's notes and faults on the graphs. `periods` is the result of `Timeline.periods`."""
+        """Overlay the timeline's notes and its periods, such as faults and latency spikes, on the graphs."""
         if (notes, periods) == (self.notes, self._periods):
             return
 
@@ -452,7 +452,7 @@ class GraphCanvas(QWidget):
         """Return whether replotting can be skipped.
 
         The cluster must be stable, with no role changes since the last plot. The plots must also have scrolled by less
-        than a pixel, and be newer than `_MAX_PLOT_AGE_NS`.
+        than a pixel, and be below their maximum age (`_MAX_PLOT_AGE_NS`).
         """
         view = self.view
         is_following = self.scale.until_ns >= self._drawn_ns
@@ -520,7 +520,7 @@ class GraphCanvas(QWidget):
         self.updated.emit()
 
     def _update_graphs(self) -> None:
-        """Recompute the graphs from `data`.
+        """Recompute the graphs from the visible samples.
 
         If several graphs are empty for the same reason, the first shows the explanation and the rest show "No data".
         """
@@ -668,7 +668,10 @@ class GraphCanvas(QWidget):
         return sorted_names({*self.view.latest.nodes, *self.lanes.nodes})
 
     def has_node_lanes(self) -> bool:
-        """Return whether to show one lane per node. Without a user preference, this depends on the available height."""
+        """Return whether to show one swimlane per node.
+
+        Without a user preference, this depends on the available height.
+        """
         max_lanes = min((self.max_lanes_px - self.lanes_gap_px) // self._dimensions.lane, _MAX_NODE_LANES)
         has_space = len(self._nodes) <= max(max_lanes, SUMMARY_LANES)
         return bool(self._settings.value(_NODE_LANES, has_space, bool))
@@ -680,7 +683,7 @@ class GraphCanvas(QWidget):
 
     @property
     def node_lanes(self) -> Sequence[str]:
-        """Nodes that have their own lane. Empty when the summary lanes are shown."""
+        """Nodes that have their own swimlane. Empty when the summary lanes are shown."""
         if not self.has_node_lanes():
             return []
         return self._nodes[:_MAX_NODE_LANES]

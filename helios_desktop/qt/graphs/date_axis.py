@@ -17,7 +17,7 @@ from helios_protocol.timestamps import NS, EpochNs
 _TICK_SPACING_DIGITS: Final = 18
 """Preferred distance between ticks, as a multiple of the width of a digit.
 
-Ticks are placed closer together if the axis would otherwise have fewer than `_WANTED_TICKS`.
+Ticks are placed closer together if the axis would otherwise have too few (`_WANTED_TICKS`).
 """
 _WANTED_TICKS: Final = 6
 _MIN_DIGITS: Final = 7
@@ -88,7 +88,7 @@ class DateAxis(pg.AxisItem):
         return [self._labels[at_s] for at_s in values]
 
     def drawPicture(self, painter: QPainter, line: Any, _ticks: Any, labels: Any) -> None:
-        """Draw the tick labels, skipping any that overlap an earlier label or a rectangle passed to `avoid`."""
+        """Draw the tick labels, skipping any that overlap an earlier label or a reserved area (see `avoid`)."""
         visible_labels = []
         used_areas = list(self._covered)
         for area, flags, text in labels:

@@ -47,7 +47,7 @@ _NAME, _SPARKLINE, _VALUE, _NOTE, _SIGN = range(5)
 
 
 class ListedGraph(NamedTuple):
-    """A `GraphList` row. `key` is a key of `GraphSelection.graphs`, or "" for a heading."""
+    """A row in the list of available graphs. `key` identifies the graph, or is "" for a heading."""
 
     key: str
     title: str
@@ -124,7 +124,7 @@ def _time_caption(panel: GraphsPanel) -> str:
 
 
 def toggle_in_view(panel: GraphsPanel, key: str) -> None:
-    """Toggle the visibility of the graph with this `GraphDefinition.key`.
+    """Toggle the visibility of the graph identified by `key`.
 
     A newly shown graph is added at the bottom, or replaces the bottom graph if there is no space. At least one graph
     always stays visible.
@@ -166,7 +166,7 @@ def _is_in_view(panel: GraphsPanel, key: str) -> bool:
 
 
 def graph_menu(panel: GraphsPanel, parent: QWidget) -> QMenu:
-    """Build a menu from `listed_graphs`, for windows too small for the list. The menu is deleted on close."""
+    """Build a menu for toggling graphs, for windows too small for the graph list. The menu is deleted on close."""
     menu = QMenu(parent)
     menu.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
     if when := _time_caption(panel):
@@ -356,7 +356,7 @@ class GraphList(QTreeWidget):
 
 
 class _Sparkline(QStyledItemDelegate):
-    """Delegate that draws the `GraphOverview.sparkline` stored in a cell's `UserRole`."""
+    """Delegate that draws a sparkline from the values in a cell's `UserRole` data."""
 
     def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
         super().paint(painter, option, index)

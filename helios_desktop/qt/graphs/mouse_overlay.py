@@ -17,7 +17,7 @@ _MAX_STEPS: Final = 50
 
 
 class MouseOverlay(pg.ViewBox):
-    """Overlay on the lanes and plots that maps mouse input to times, and draws the cursor and selection.
+    """Overlay on the swimlanes and plots that maps mouse input to times, and draws the cursor and selection.
 
     The x coordinate is in epoch seconds, and y is the lane index from the top. Dragging or scrolling emits `selected`
     with the start and end of the new range.
@@ -53,7 +53,7 @@ class MouseOverlay(pg.ViewBox):
         self._selection.setBrush(theme.accent)
 
     def place(self, at: QPointF) -> tuple[EpochNs, int]:
-        """Return (time, lane index) for a point in scene coordinates.
+        """Return (time, swimlane index) for a point in scene coordinates.
 
         The top lane has the index 0. Neither value is clamped: the time might be out of view, and the lane might not
         exist.

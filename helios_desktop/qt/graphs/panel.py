@@ -111,7 +111,8 @@ class GraphsPanel(GraphCanvas):
     def _click(self, box: Any, at: QPointF) -> None:
         """Select the clicked time and the matching timeline row.
 
-        A click on a lane's bar selects that bar's row. Any other click selects the fault active at that time, if any.
+        A click on a role or fault bar selects that bar's row. Any other click selects the fault active at that time, if
+        any.
         """
         clicked_ns, lane = box.place(at)
         at_ns = self._sample_time(clicked_ns, at)
@@ -153,7 +154,7 @@ class GraphsPanel(GraphCanvas):
         self.pin_at(min(max(at_ns, self.scale.since_ns), self.scale.until_ns))
 
     def _tip(self, at_ns: int, lane: Lane | None, graph: GraphRow | None) -> str:
-        """Return the tooltip for the lane or graph under the cursor."""
+        """Return the tooltip for the swimlane or graph under the cursor."""
         if lane is not None:
             return self._lane_tip(at_ns, lane)
         if graph is None:
@@ -183,7 +184,7 @@ class GraphsPanel(GraphCanvas):
         return "\n".join(_tooltip_lines(part.rows, at_ns)) or role_tip(lane, part, self.view.times)
 
     def _bar_row(self, at_ns: int, lane_number: int) -> Row | None:
-        """Return the timeline row for the bar at `at_ns` in a lane.
+        """Return the timeline row for the bar at `at_ns` in a swimlane.
 
         For a fault bar, this is the fault's row. For a role bar, it is the row of the event that gave the node its
         role. Returns None if there is no bar or no such event.

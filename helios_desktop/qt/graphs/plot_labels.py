@@ -30,7 +30,7 @@ class PlotLabels(QObject):
     latency_chosen = Signal(str, str)
     """Emitted with the RPC type and statistic that the user picked."""
     sample_opened = Signal(object, object, object)
-    """Emitted with a `GraphDefinition`, `GraphLine` and `Point` to open the message that a sample came from."""
+    """Emitted to open the raw message that a sample came from, with its `GraphDefinition`, `GraphLine` and `Point`."""
     menu_requested = Signal(str, QPoint)
     """Emitted on a menu button click, with the graph key and the button's bottom right corner in screen coordinates."""
 

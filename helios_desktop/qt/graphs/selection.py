@@ -104,8 +104,7 @@ class GraphSelection:
     def available(self, keys: Iterable[str]) -> list[str]:
         """Return the graph keys in `keys` that the current source supports, preserving their order.
 
-        A source such as etcd reports no RPC latency, so the `LATENCY` graph is replaced with `ROUND_TRIP`, which shows
-        the round-trip time between peers.
+        A source such as etcd reports no RPC latency, so the peer round-trip time graph replaces the RPC latency graph.
         """
         network_latency = ROUND_TRIP if self.latency == WAL_FSYNC else self.latency
         unique_keys = dict.fromkeys(network_latency if key == LATENCY else key for key in keys)
@@ -122,7 +121,7 @@ class GraphSelection:
         """Persist the graph selection without redrawing.
 
         Args:
-            keys: Keys of `graphs`, from top to bottom. All clusters share one selection, so previously selected graphs
+            keys: The graph keys, from top to bottom. All clusters share one selection, so previously selected graphs
                 that the current cluster lacks are kept too.
         """
         own_keys = [LATENCY if key == self.latency else key for key in keys]
@@ -133,8 +132,8 @@ class GraphSelection:
         """Persist the latency graph's RPC type and statistic. Takes effect at the next `update_source`.
 
         Args:
-            rpc: The RPC type, a key of `latencies`.
-            statistic: One of `latencies[rpc]`, such as p99.
+            rpc: An RPC type that the source reports (see `latencies`).
+            statistic: A statistic available for that RPC type, such as p99.
         """
         self._store(rpc=rpc, statistic=statistic)
 
@@ -191,7 +190,7 @@ class GraphSelection:
     def update_source(
         self, periods: Sequence[GraphPeriod], scale: TimeScale, state: ClusterState, cluster: str
     ) -> None:
-        """Update `graphs` and the latency choices for a source.
+        """Update the available graphs and latency options to match the data that a source provides.
 
         Args:
             periods: The source's samples.

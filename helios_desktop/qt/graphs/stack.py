@@ -19,10 +19,10 @@ from helios_protocol.timestamps import NS, EpochNs
 class GraphStack(GraphicsLayoutWidget):
     """A transparent pyqtgraph view with vertically stacked plots and a time axis. Call `arrange`, then `draw`.
 
-    The view does not repaint itself. Its parent must trigger repaints, and paint the lanes and the gutter.
+    The view does not repaint itself. Its parent must trigger repaints, and paint the swimlanes and left gutter.
 
     Attributes:
-        box: The `MouseOverlay` that covers the lanes and the plots, and handles the mouse.
+        box: The overlay that handles mouse input for the plots and the swimlanes above them.
         axis: The time axis.
         plots: The plots from top to bottom. Unused plots are hidden.
     """

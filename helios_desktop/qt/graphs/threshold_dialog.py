@@ -42,7 +42,7 @@ class ThresholdDialog(ModalDialog):
         self.add_buttons(self.remove, make_button("Cancel", self.reject), make_button("Set", self.accept))
 
     def accept(self) -> None:
-        """Emit `chosen`, and close. A value of 0 removes the threshold."""
+        """Emit the entered threshold and close the dialog. A value of 0 restores the default."""
         self.chosen.emit(self.value.value() or None)
         super().accept()
 

@@ -29,7 +29,7 @@ class TimeLabel(NamedTuple):
     colour: QColor
 
     def paint(self, painter: QPainter, px: int) -> None:
-        """Draw the label on the canvas. `px` is the font size, as for `ui_font`."""
+        """Draw the label on the canvas. `px` is the font size in pixels, before system font scaling."""
         centre = self.place.center()
         painter.fillRect(self.place, self.fill)
         left = centre.x() - measure_text(self.text, px) / 2

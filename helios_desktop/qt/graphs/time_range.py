@@ -38,7 +38,7 @@ The window moves to the next duration as data accumulates. There are few steps, 
 graphs.
 """
 _GROWTH_S: Final = 300
-"""Increment by which the `EVERYTHING` range grows."""
+"""Increment, in seconds, by which the time range grows while it shows all data."""
 _MARGIN_PX: Final = 4
 """Padding that keeps the first sample from being hidden by the edge of the graph."""
 _SETTING: Final = "range"
@@ -103,10 +103,10 @@ class VisibleRange(QObject):
 
     @property
     def shown_length_s(self) -> int:
-        """Effective duration of the sliding window, in seconds. Normally equal to `length_s`.
+        """Effective duration of the sliding window, in seconds.
 
-        It may be shorter for a live cluster with little data. For a recording, it is `EVERYTHING` until the user picks
-        a duration shorter than the recording.
+        It may be shorter than the configured duration if a live cluster has little data. A recording is shown in full
+        (`EVERYTHING`) until the user picks a duration shorter than the recording.
         """
         if self.recorded is not None:
             first_s, last_s = self.recorded
@@ -131,13 +131,13 @@ class VisibleRange(QObject):
 
     @property
     def chosen_length_s(self) -> int | None:
-        """The duration that the user explicitly chose, or None for the default or `EVERYTHING`."""
+        """The window duration that the user explicitly chose, or None if none was chosen or all data is shown."""
         if not self._is_chosen or self.shown_length_s == EVERYTHING:
             return None
         return self.shown_length_s
 
     def follow(self, length_s: int) -> None:
-        """Show the last `length_s` seconds, or `EVERYTHING`, and persist the choice."""
+        """Show the last `length_s` seconds, and persist the choice. Pass `EVERYTHING` to show all data."""
         self._settings.setValue(_SETTING, length_s)
         self._is_chosen = True
         self._opens_whole = False
@@ -149,7 +149,7 @@ class VisibleRange(QObject):
         self.length_changed.emit()
 
     def select(self, start_s: float, end_s: float) -> None:
-        """Show a fixed range, given in epoch seconds. It is clamped to `limits` and widened to at least 1 s."""
+        """Show a fixed range in epoch seconds. It is clamped to the selectable range and widened to at least 1 s."""
         self._view.navigator.select_range(clamp_range((start_s, end_s), self.limits))
 
     def fit_to_data(self, end_ns: EpochNs) -> None:

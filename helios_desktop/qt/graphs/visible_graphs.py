@@ -64,10 +64,7 @@ class VisibleGraphs(QObject):
         return enlarged_graphs or graphs
 
     def has(self, key: str) -> bool:
-        """Return whether a graph is selected, even if it does not fit on the canvas.
-
-        `key` is a key of `GraphSelection.titles`.
-        """
+        """Return whether the graph with this key is selected, even if it does not fit on the canvas."""
         return key in self.keys
 
     def toggle(self, key: str) -> None:

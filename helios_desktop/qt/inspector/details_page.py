@@ -54,7 +54,7 @@ _ICON_PX: Final = 18
 
 
 class DetailLine(NamedTuple):
-    """A table row for `lines` or `numbered`. All fields except `below` are plain text.
+    """A row of a table or numbered list on a details page. All fields except `below` are plain text.
 
     Attributes:
         label: The left column, such as a node or a time.
@@ -119,7 +119,7 @@ class DetailsPage(QWidget):
         raise NotImplementedError
 
     def refresh(self) -> None:
-        """Rebuild the page with `make_body` if it is visible and out of date.
+        """Rebuild the page if it is visible and out of date.
 
         Changes to the displayed time, health level, appearance and width are detected. Call `redraw` after any other
         change. In live view, the advancing clock causes only one rebuild per second.
@@ -276,7 +276,7 @@ class DetailsText(QTextBrowser):
         return cursor.charFormat().anchorHref()
 
     def clear_selection(self) -> None:
-        """Deselect the text, so that `show_body` can replace it again."""
+        """Deselect the text, so that page updates resume."""
         cursor = self.textCursor()
         cursor.clearSelection()
         self._select(cursor)
@@ -301,7 +301,7 @@ class DetailsText(QTextBrowser):
             block = block.next()
 
     def _mark(self, *, scrolls: bool) -> None:
-        """Highlight the last JSON line that matches `marked`, and optionally scroll to it.
+        """Highlight the last JSON line that matches the key path in `marked`, and optionally scroll to it.
 
         Highlighting every match would be slow: a message may repeat a key many times, and each highlight makes Qt lay
         out the text again.
@@ -535,7 +535,7 @@ def _emphasized(emphasis: str, text: str) -> str:
 
 
 def message_html(text: str, copy: str, theme: Theme) -> str:
-    """Return a raw message as HTML, formatted by `pretty`.
+    """Return a raw message as HTML, pretty-printed if it is JSON.
 
     Args:
         text: The raw message. If empty, a placeholder says that nothing was received.

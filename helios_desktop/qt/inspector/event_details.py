@@ -298,7 +298,7 @@ class EventDetails(DetailsPage):
     def _evidence(self, event: Event, above: Observation | None) -> list[str]:
         """Return HTML for the raw messages that the event was derived from, without duplicates.
 
-        The message `above` is omitted, because the page already shows it.
+        `above` is a message to omit because the page already shows it.
         """
         view = self._view
         messages = {"own": event.observation}
@@ -344,7 +344,7 @@ class EventDetails(DetailsPage):
 def _path_of(key: SeriesKey) -> list[str]:
     """Return the JSON key path of a series' value in its raw message, so that the value can be highlighted.
 
-    The path omits the outer keys; see `DetailsText.marked`. It is empty if the value is derived from several fields.
+    The path contains only the innermost keys. It is empty if the value is derived from several fields.
     """
     field = f"{key.stat.replace('interval mean', 'avg')}_value_ms"
     if key.kind == "peer":

@@ -42,7 +42,7 @@ from helios_system.tasks import LatestTask, Tasks
 MAX_REASONS: Final = 16
 """Maximum number of health reasons to list. Reasons are sorted by severity, so the least important are dropped."""
 _SAMPLE_FRACTIONS: Final = (0.5, 0.75, 0.9, 0.25)
-"""Fractions of a past incident's duration at which to look for failed links.
+"""Fractions of a past incident's duration at which to look for failed links between nodes.
 
 The middle is tried first, because reports near the start or end of the incident might not show the failure.
 """
@@ -218,7 +218,7 @@ class IncidentDetails(DetailsPage):
         )
 
     def _state_during(self, description: IncidentDescription) -> ClusterState | None:
-        """Return the cluster state at a point in the incident when at least one link was down.
+        """Return the cluster state at a point in the incident when at least one link between nodes was down.
 
         The first call starts loading the state in the background. Return None while it is loading, or if no such state
         is found.

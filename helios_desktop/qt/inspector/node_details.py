@@ -86,7 +86,7 @@ class NodeDetails(DetailsPage):
         self.redraw()
 
     def make_body(self) -> str:
-        """Return the state, advice, metrics and history of `view.node` as HTML. Also update `title` and the buttons."""
+        """Return the selected node's state, advice, metrics and history as HTML, and update the title and buttons."""
         view = self._view
         state = view.state
         now_ns = view.now_ns

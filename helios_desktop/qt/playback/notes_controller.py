@@ -53,7 +53,7 @@ class NoteDialog(ModalDialog):
     Args:
         parent: The parent window or dialog.
         title: The dialog title.
-        on: A description of the note's subject; see `new_note_subject`.
+        on: A description of the time, range or event that the note refers to.
         text: The initial note text.
         problem: The error from the previous save attempt, if any.
     """

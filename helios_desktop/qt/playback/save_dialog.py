@@ -198,7 +198,7 @@ def save_report(
 
     Args:
         zone: The time zone of the report, or None for local time.
-        description: The incident listed in the save dialog, if any. If `span` equals its `range_ns`, the report focuses
+        description: The incident listed in the save dialog, if any. If `span` equals its time range, the report focuses
             on this incident.
         source: The journal or recording to read.
         span: The time range that the report covers, or None for everything.

@@ -56,7 +56,7 @@ class Card(NamedTuple):
             The first is the main message, and the rest are details. May be empty.
         is_lost: Whether the node has stopped participating in the cluster.
         is_past: Whether all data about the node is stale, so that the card shows its last known role.
-        role: The node's role. `Role.UNKNOWN` if `is_lost` is set.
+        role: The node's role, or `Role.UNKNOWN` if it has stopped participating.
         has_problem: Whether the node is participating but needs attention.
         reported: Text giving the arrival time of the status message, or "" if there is none.
     """
@@ -89,7 +89,7 @@ class Card(NamedTuple):
     def brief(self) -> str:
         """Short text about the node for the *All clusters* page.
 
-        Uses the first available of the node's problem, `note` and the replication lag. Empty if all three are missing.
+        Describes the node's problem, falling back to the card's note and then to the replication lag. May be empty.
         """
         details = [*self.cause_parts, self.note]
         if self.role is not Role.LEADER:
@@ -163,9 +163,9 @@ def _with_error(card: Card, state: ClusterState, now_ns: int) -> Card:
 
 
 def _with_finding(card: Card, member: MemberHealth, health: ClusterHealth) -> Card:
-    """Return `card` with the member's health finding, if any, as its `cause_parts`.
+    """Return `card` with a description of the member's health finding, if it has one.
 
-    The member must not be lost. Its state can be unknown.
+    Do not call this for a member that is known to have stopped participating in the cluster.
     """
     if not member.label:
         return card

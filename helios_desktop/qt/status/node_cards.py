@@ -121,8 +121,8 @@ class NodeCards(QWidget):
 def _blank(card: Card, reason: str) -> Card:
     """Return a placeholder copy of `card` that shows `reason` instead of the node's state.
 
-    Used when there is no data for the displayed time. `is_past` and `is_old` are cleared. Otherwise the widget would be
-    restyled for the placeholder, and again when the data arrives.
+    Used when there is no data for the displayed time. The staleness flags are cleared to avoid restyling the widget for
+    the placeholder and again when the data arrives.
     """
     values = tuple(value._replace(is_old=False) for value in card.values)
     return card._replace(state=reason, is_past=False, values=values)

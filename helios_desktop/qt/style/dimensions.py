@@ -16,8 +16,8 @@ WIDE_PX: Final = 2_560
 class Dimensions(NamedTuple):
     """Font and layout sizes in pixels.
 
-    `dimensions_for` scales the layout sizes to match the system font. It leaves the font sizes unscaled, because
-    `ui_font` scales them.
+    Layout sizes are scaled to match the system font (see `dimensions_for`). Font sizes are left unscaled, because
+    `ui_font` scales them when it creates a font.
 
     Attributes:
         axis: The font size of axes.
@@ -88,5 +88,5 @@ def text_scale() -> float:
 
 
 def scaled(px: float) -> int:
-    """Scale `px` by `text_scale()` and round to whole pixels."""
+    """Scale `px` to match the system font size, and round to whole pixels."""
     return round(px * text_scale())

@@ -79,8 +79,8 @@ def symbol_pixmap(name: str, colour: str, size_px: float, ratio: float) -> QPixm
     """Render an icon on a transparent background. The pixmap is cached, so do not paint on it.
 
     Args:
-        name: A key of `SHAPES`.
-        colour: `#rrggbb`.
+        name: The icon name, as listed in `SHAPES`.
+        colour: The icon colour, as `#rrggbb`.
         size_px: Width and height, in device-independent pixels.
         ratio: The device pixel ratio of the screen.
 

@@ -23,7 +23,7 @@ BODY: Final = 13
 TITLE: Final = 17
 """Font size of node names, current values and dialog titles."""
 MONO: Final = 12
-"""Monospace font size. Smaller than `BODY` because the monospace font looks larger."""
+"""Monospace font size. Smaller than the body text size because the monospace font looks larger."""
 
 _SHEET: Final = Template("""
 QMainWindow, QSplitter, QSplitter::handle { background: ${background}; }

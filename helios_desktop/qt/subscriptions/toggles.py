@@ -187,7 +187,7 @@ class SubscriptionsButton(ToolButton):
     def topics(self) -> frozenset[Topic]:
         """The topics that the monitor is subscribed to.
 
-        Contains every topic if `monitor` is None or if a recorder relays the data.
+        Contains every topic if subscriptions do not apply, such as for a recording or for data relayed by a recorder.
         """
         monitor = self.monitor
         return ALL_TOPICS if monitor is None or monitor.is_relayed else monitor.topics
@@ -200,7 +200,7 @@ class SubscriptionsButton(ToolButton):
         return self._popover
 
     def refresh(self) -> None:
-        """Update the button's label with the number of subscribed topics, and hide the button if `monitor` is None.
+        """Show the number of subscribed topics, or hide the button if the source does not support subscriptions.
 
         Call it when the shown cluster, its subscriptions or the window's width may have changed. In a narrow window, an
         icon replaces the label, and the count is omitted while all topics are subscribed.

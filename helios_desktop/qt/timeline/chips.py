@@ -26,10 +26,10 @@ _TIPS: Final = {
 
 
 class Chips(QWidget):
-    """One toggle button per kind of timeline row, labelled with its row count.
+    """Filter buttons ("chips"), one per kind of timeline row, each labelled with its row count.
 
-    Each kind in `CHIP_KINDS` is shown as a chip if it has rows. Checked kinds are shown too. The overflow menu (`more`)
-    lists the remaining kinds and any chips that do not fit.
+    A chip is shown for each checked kind, and for each main kind (`CHIP_KINDS`) that has rows. An overflow menu lists
+    the remaining kinds and any chips that do not fit.
     """
 
     changed = Signal()

@@ -34,8 +34,8 @@ _LABELS_FROM_PX: Final = 1_060
 class _FilterField(QLineEdit):
     """Text field for the timeline filter.
 
-    The Down and Enter keys emit `left` to move the focus away. Escape clears the text, or emits `left` if the field is
-    already empty.
+    Down and Enter ask the owner to move the focus to the list. Escape clears the text, or moves the focus if the field
+    is already empty.
     """
 
     left = Signal()
@@ -129,9 +129,9 @@ class TimelineHeader(QWidget):
 
     @property
     def applied_filter(self) -> EventFilter:
-        """The filter in effect.
+        """The filter in effect, normally the one in the search field.
 
-        Normally equal to `filter`. While a node's details page is open, that node replaces any nodes named in `filter`.
+        While a node's details page is open, that node replaces any nodes named in the search field.
         """
         if self._view.node is None:
             return self.filter
@@ -199,7 +199,7 @@ class TimelineHeader(QWidget):
             self.show_message(text)
 
     def show_new_incidents(self, count: int) -> None:
-        """Show the number of unseen incidents on `unseen_button`, such as `3 new`. A count of 0 hides the button."""
+        """Show a button with the number of unseen incidents, such as `3 new`. A count of 0 hides the button."""
         self.unseen_button.show_parts(f"{count_text(count)} new", "warning")
         self.unseen_button.setAccessibleName(count_text(count, "new incident"))
         show_tip(self.unseen_button, self.unseen_button.accessibleName())

@@ -51,12 +51,12 @@ class PageStore(QObject):
     query_needed = Signal()
     """Emitted to request a `load` call with the current query.
 
-    This happens when a source is opened and when the `postpone` delay expires.
+    This happens when a source is opened and when the debounce delay expires.
     """
     periodic_counted = Signal()
     """Emitted when the periodic messages have been counted, which happens separately after the page has loaded."""
     failed = Signal(object)
-    """Emitted with the exception when a load fails because of a `PatternError` or an unreadable file."""
+    """Emitted with the exception when a load fails because of a bad regular expression or an unreadable file."""
 
     def __init__(self, view: ViewContext, tasks: Tasks, parent: QObject) -> None:
         super().__init__(parent)
@@ -138,7 +138,7 @@ class PageStore(QObject):
     def needs_refresh(self, query: Query) -> bool:
         """Return True if the page may be stale because the source is live or the query has changed.
 
-        Always False while a load is pending or `is_valid` is False.
+        Always False while a load is pending or the page is invalidated.
         """
         if self.is_loading or not self.is_valid:
             return False
@@ -147,8 +147,8 @@ class PageStore(QObject):
     def counts(self, query: Query) -> dict[RowKind, int | None]:
         """Return the number of matching rows for each kind.
 
-        Kinds that are still being counted are omitted. The value for periodic messages is None if they will not be
-        counted. This happens if the query does not list them and filters by more than a time range.
+        Kinds that are still being counted are omitted. Periodic messages are counted only if the query lists them or
+        has no filter other than a time range. Otherwise, their count is None.
         """
         counts: dict[RowKind, int | None] = {}
         if self.is_valid:

@@ -128,7 +128,7 @@ class TimelinePanel(QWidget):
 
     @property
     def query(self) -> Query:
-        """The current query, built from the chips, the search field and the graphs' time range.
+        """The current query, built from the row kind buttons, the search field and the graphs' time range.
 
         A `since:` or `until:` term in the search field overrides the graphs' range.
         """
@@ -152,7 +152,7 @@ class TimelinePanel(QWidget):
         return self.page.incidents
 
     def read(self, number: int) -> Event | None:
-        """Look up an event by its `Row.event` number. Blocks on a file read if the event is not in memory.
+        """Look up an event by its number. Blocks on a file read if the event is not in memory.
 
         Returns:
             The event, or None if it was deleted or the file cannot be read.
@@ -265,7 +265,7 @@ class TimelinePanel(QWidget):
         return self.rows.current is not None and RowKind.PERIODIC in self.query.listed_kinds
 
     def show_query(self) -> None:
-        """Reload `query` from scratch, showing the rows around the selection or else the newest rows."""
+        """Rerun the current query from scratch, showing the rows around the selection or else the newest rows."""
         self._store.invalidate()
 
         at_ns = _time_of_selection(self._view.nav_state)

@@ -237,7 +237,7 @@ def default_path(source: ClusterSource, suffix: str, last_folder: str = "") -> P
     Args:
         source: Supplies the cluster name and the timestamp for the file name. The timestamp is in local time.
         suffix: The file extension, with its dot.
-        last_folder: The preferred folder. If it is "" or does not exist, `default_folder` chooses another.
+        last_folder: The preferred folder. If it is "" or does not exist, the documents or home folder is used.
     """
     folder = default_folder(last_folder)
     name = _NOT_IN_NAMES.sub("-", source.config.name).strip("-.") or "helios"

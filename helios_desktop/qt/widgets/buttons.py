@@ -27,7 +27,7 @@ class ToolButton(QToolButton):
 
     Args:
         text: Plain text, without a mnemonic.
-        symbol: A name from `icons.SHAPES`, or "" for no icon.
+        symbol: An icon name from `icons.SHAPES`, or "" for no icon.
         kind: The style sheet variant. The default has no background.
         opens: Whether to show a menu arrow. The caller must open the menu itself, because `setMenu` would run a nested
             event loop.
@@ -63,7 +63,7 @@ class ToolButton(QToolButton):
         self.setSizePolicy(QSizePolicy.Policy.Maximum, QSizePolicy.Policy.Fixed)
 
     def minimumSizeHint(self) -> QSize:
-        """Return the preferred size, with the width capped if `allow_shrinking` was called."""
+        """Return the preferred size, with the width capped if the button is allowed to shrink."""
         size = self.sizeHint()
         if self.sizePolicy().horizontalPolicy() is QSizePolicy.Policy.Maximum:
             size.setWidth(min(size.width(), _MIN_CHARACTERS * self.fontMetrics().horizontalAdvance("n")))

@@ -132,7 +132,7 @@ class Dialog(QDialog):
     Args:
         title: The dialog title.
         parent: The parent widget.
-        width: `NARROW`, `MEDIUM` or `WIDE`.
+        width: The width in pixels, usually `NARROW`, `MEDIUM` or `WIDE`.
         height: The height in pixels, or 0 to fit the content. If nonzero, the body must handle its own scrolling.
     """
 

@@ -63,7 +63,7 @@ class Heading(QWidget):
 
         Args:
             headline: The text to display.
-            symbol: A name from `icons.SHAPES`, shown before the headline, or "" for none.
+            symbol: An icon name from `icons.SHAPES`, shown before the headline, or "" for none.
             symbol_colour: The symbol's colour. Defaults to the text colour.
             prefers_warning: Whether to keep the warning rather than the explanation if only one fits.
         """

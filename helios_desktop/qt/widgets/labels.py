@@ -109,7 +109,7 @@ class Text(ElidedLabel):
 
 
 class Symbol(QLabel):
-    """A label that shows one of the symbols in `icons.SHAPES`."""
+    """A label that shows one of the application's icons (see `icons.SHAPES`)."""
 
     _shown: tuple[str, str, int, float] | None = None
 
@@ -117,7 +117,7 @@ class Symbol(QLabel):
         """Show a symbol. The label must have a parent.
 
         Args:
-            name: A name from `icons.SHAPES`; "" hides the label.
+            name: An icon name from `icons.SHAPES`, or "" to hide the label.
             colour: The colour of the symbol.
             px: Width and height, before scaling with the system's font.
         """
@@ -160,7 +160,7 @@ class Badge(QLabel):
 
 
 def show_font(label: QWidget, px: int, weight: QFont.Weight = QFont.Weight.Normal) -> None:
-    """Set the label's font to `ui_font(px, weight)`, unless it already has that size and weight."""
+    """Set the label's font to the UI font with the given size and weight, unless both already match."""
     if (label.font().pixelSize(), label.font().weight()) != (scaled(px), weight):
         label.setFont(ui_font(px, weight))
 

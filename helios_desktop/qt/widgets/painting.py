@@ -37,7 +37,7 @@ def draw_text(
         middle: The y coordinate of the line's centre.
         text: Plain text.
         colour: The colour of the text.
-        px: The font size, as for `ui_font`.
+        px: The font size in pixels, before system font scaling.
         weight: The font weight.
         width: The maximum width in pixels. Longer text is elided.
 
@@ -56,7 +56,7 @@ def draw_text(
 
 @lru_cache(maxsize=1_024)
 def measure_text(text: str, px: int = BODY, weight: QFont.Weight = QFont.Weight.Normal) -> float:
-    """Return the width of `text` in the font `ui_font(px, weight)`, in pixels."""
+    """Return the pixel width of `text` in the UI font with the given size and weight."""
     return QFontMetricsF(ui_font(px, weight)).horizontalAdvance(text)
 
 

@@ -58,7 +58,7 @@ _INCIDENTS: Final = EventFilter(types=INCIDENT_TYPES)
 _MAX_INCIDENTS: Final = 30
 _SPAN_S: Final = 900.0
 _MIN_SPAN_S: Final = 120.0
-"""Minimum time span of a card's graph. The span grows with the available data, up to `_SPAN_S`."""
+"""Minimum time span of a card's graph. The span grows with the available data, up to a maximum (`_SPAN_S`)."""
 _MIN_WIDTH_PX: Final = 360
 _GAP: Final = 8
 _GRAPH_PX: Final = 62
@@ -284,7 +284,7 @@ class ClusterCard(RowButton):
         self.setLayout(vbox(top, title, self._sentence, None, self._rows, commits, gap=_GAP, margins=margins))
 
     def refresh(self) -> None:
-        """Update the card and `summary` from the cluster's current state."""
+        """Update the card and its `summary` attribute from the cluster's current state."""
         self.summary = summary_of(self._opened, self._problems, self._view)
         summary = self.summary
         theme = self._view.theme

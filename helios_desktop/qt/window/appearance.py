@@ -30,7 +30,7 @@ class Appearance(QObject):
     """
 
     changed = Signal()
-    """Emitted when `theme` or `times` may have changed."""
+    """Emitted when the theme or time format may have changed."""
     failed = Signal(str)
     """Emitted with an error message when a change cannot be saved. The change is not applied."""
 

@@ -39,7 +39,7 @@ class NodeFault(NamedTuple):
     """A fault that can be injected into a demo node.
 
     Attributes:
-        id: The key in `DemoPanel.buttons`.
+        id: The identifier of the fault and its button.
         name: The button text.
         tip: The button's tooltip.
         begin: The command that injects the fault, without the node argument.
@@ -135,7 +135,7 @@ class DemoPanel(QWidget):
         self.error.setVisible(bool(self.error.text()))
 
     def refresh_leader(self) -> None:
-        """Update the `leader` button to either stop the leader or restart a stopped node."""
+        """Update the button that stops the leader. While a node is stopped, it offers to restart that node instead."""
         stopped_node = self._stopped_node()
         if stopped_node is None:
             self.leader.show_parts(STOP_LEADER, "stop")

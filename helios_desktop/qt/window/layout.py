@@ -27,9 +27,9 @@ MIN_ROWS: Final = 3
 GOOD_ROWS: Final = 5
 WANTED_ROWS: Final = 10
 _ROWS_BELOW_LANES: Final = 4
-"""Number of timeline rows to leave space for when sizing the node lanes.
+"""Number of timeline rows to leave space for when sizing the per-node swimlanes.
 
-The timeline normally gets `GOOD_ROWS` rows. Reserving one row fewer here gives the lanes more space.
+This is one row fewer than the timeline normally gets, to give the swimlanes more space.
 """
 _GRAPH_LIST_FROM_PX: Final = 1_200
 _GRAPH_LIST_SHARE: Final = 0.36
@@ -91,7 +91,7 @@ def fit_graphs(available_px: int, wanted: int) -> Heights:
 
 
 def max_lanes_height(height: int, dimensions: Dimensions | None = None) -> int:
-    """Return the height left for the node lanes after reserving space for the latency graph and one other graph.
+    """Return the height left for the node swimlanes after reserving space for the latency graph and one other.
 
     Args:
         height: The available height in pixels.
@@ -110,7 +110,7 @@ def share_height(available_px: int, graphs: int, dimensions: Dimensions) -> Heig
     """Return the default number and height of graphs, leaving space for a few timeline rows.
 
     Args:
-        available_px: The height below the lanes for graphs and timeline together, in pixels.
+        available_px: The height below the swimlanes for graphs and timeline together, in pixels.
         graphs: The requested number of graphs. The result may have fewer, or none.
         dimensions: Supplies the height of a timeline row.
     """
@@ -127,7 +127,7 @@ def share_height(available_px: int, graphs: int, dimensions: Dimensions) -> Heig
 
 
 def extra_spacing(height: int) -> int:
-    """Return the extra spacing in pixels around the cards and lanes, or 0 if the window is too short."""
+    """Return the extra spacing in pixels around the node cards and swimlanes, or 0 if the window is too short."""
     return _SPACING_PX if height >= scaled(_SPACING_FROM_PX) else 0
 
 
@@ -142,7 +142,7 @@ def default_graphs_px(available_px: int, dimensions: Dimensions) -> int:
 def default_heights(available_px: int, wanted: int, dimensions: Dimensions) -> Heights:
     """Return the number and height of the graphs that fit in the graph pane at its default size.
 
-    At most `wanted` graphs are shown. The first plot may be shorter than `fit_graphs` allows if that makes space for
+    At most `wanted` graphs are shown. The first plot may be shorter than its usual minimum if that makes space for
     another graph.
     """
     total_px = default_graphs_px(available_px, dimensions)
@@ -169,8 +169,8 @@ def save_geometry(settings: QSettings, window: QMainWindow) -> None:
 def restore_geometry(settings: QSettings, window: QMainWindow) -> None:
     """Restore the window position and size stored by `save_geometry`.
 
-    Geometry saved with a different `_VERSION` is ignored. Without usable geometry, the window gets the default size,
-    limited to the screen.
+    Geometry saved with a different layout version is ignored. Without usable geometry, the window gets the default
+    size, limited to the screen.
     """
     resize_to_screen(window, *SIZE)
     geometry = settings.value("geometry")

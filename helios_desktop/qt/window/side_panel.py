@@ -57,7 +57,7 @@ class SidePanel(QFrame):
         self.hide()
 
     def add(self, key: SidePage, page: Page) -> None:
-        """Add a page under its key in `NavigationState.page`."""
+        """Register a page, to be shown whenever the user navigates to `key`."""
         self._pages[key] = page
         self._stack.addWidget(page)
 

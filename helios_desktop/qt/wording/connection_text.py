@@ -36,7 +36,7 @@ def observer_title(observer: ObserverState) -> str:
 
 
 def title_of(name: str, state: ClusterState) -> str:
-    """Return the title of the observer `name`, such as `gw1:8443 (node-1)`, or just `name` if it is unknown."""
+    """Return the title of the connection `name`, such as `gw1:8443 (node-1)`, or just `name` if it is unknown."""
     observer = state.observers.get(name)
     return name if observer is None else observer_title(observer)
 
@@ -68,7 +68,7 @@ class ConnectionText(Struct, frozen=True, gc=False):
         text: The worst connection's status text, such as `Live`.
         worst: The worst connection, or None if there are no connections.
         live: The number of connections that are live without a problem.
-        total: The number of `ClusterState.active_observers`.
+        total: The number of connections, excluding those to removed nodes and former addresses.
     """
 
     level: Health
@@ -130,8 +130,8 @@ def cause_of(observer: ObserverState, now_ns: EpochNs) -> Cause:
 
     The result is `Cause.NONE` if the connection works, is closed or is being opened.
 
-    An open but completely silent connection also yields `Cause.NONE`. `missing_status_cause` does not apply to it,
-    because that function assumes that the gateway still answers pings.
+    An open but completely silent connection also yields `Cause.NONE`, because every known cause of missing status
+    messages implies that the gateway still answers pings.
     """
     match observer.connection.phase:
         case Phase.BACKOFF | Phase.REJECTED:
@@ -160,9 +160,9 @@ def requires_login(observer: ObserverState) -> bool:
 def is_stale(observer: ObserverState, now_ns: EpochNs) -> bool:
     """Return whether a connection is marked as silent or its next status message is overdue.
 
-    The timeout is `observer.stale_after_ns`. No status is expected while the status subscription is off or the gateway
-    reports its node as down. In those cases, a message of any type resets the timeout. After resubscribing, the result
-    is always False for one timeout period.
+    The timeout depends on the server's status interval (see `ObserverState.stale_after_ns`). No status is expected
+    while the status subscription is off or the gateway reports its node as down. In those cases, a message of any type
+    resets the timeout. After resubscribing, the result is always False for one timeout period.
 
     Args:
         observer: The state of the connection to one server.
@@ -345,7 +345,7 @@ class ConnectionProblem(Struct, frozen=True, gc=False):
 
     @property
     def summary(self) -> str:
-        """A user-facing failure summary, prefixed with the server's title unless `is_shared` is set."""
+        """A user-facing failure summary, prefixed with the server's title unless all connections share the cause."""
         summary = explain(self.cause, self.detail, self.observer.server, self.diagnosis).summary
         return summary if self.is_shared else f"{observer_title(self.observer)}: {summary}"
 

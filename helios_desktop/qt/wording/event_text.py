@@ -32,7 +32,7 @@ def incident_symbol(incident: Incident) -> str:
 
 
 def ongoing_colour(symbol: str, theme: Theme) -> QColor:
-    """Return the colour of an ongoing incident. `symbol` is the result of `incident_symbol`."""
+    """Return the colour of an ongoing incident, given its icon name (see `incident_symbol`)."""
     return {"cross": theme.critical, "warning": theme.warning}.get(symbol, theme.text_secondary)
 
 
@@ -57,7 +57,7 @@ def origin_text(event: Event, server: str) -> str:
 def happened_text(event: Event, style: TimeStyle) -> str:
     """Describe when an inferred event happened, such as "It happened between … and …".
 
-    Return "" if the event was reported by a server and has no lower time bound (`after_ns`).
+    Return "" if the event was reported by a server and has no lower time bound.
     """
     if event.after_ns == event.at_ns:
         return f"It happened at {time_text(event.at_ns, style, digits=3, with_zone=True)}."

@@ -35,7 +35,7 @@ class RecorderHealth(GatewayHealth):
         """Return whether the recorder is ready, and one line per problem.
 
         Args:
-            excluded: The values of `Check` to ignore.
+            excluded: The names of the readiness checks to ignore (see `Check`).
             has_details: Whether to include cluster names and reasons, which may contain addresses.
         """
         if self._overload.problem == OVERLOADED and Check.OBSERVING not in excluded:

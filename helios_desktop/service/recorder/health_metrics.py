@@ -42,7 +42,7 @@ class _Sample(NamedTuple):
 
 
 def collect_health_metrics(clusters: Mapping[str, ClusterReadiness]) -> Iterator[Metric]:
-    """Yield the recorder and cluster health gauges listed in `DESCRIPTIONS`.
+    """Yield the Prometheus gauges for recorder and cluster health.
 
     Unknown values and empty metric families are omitted.
 

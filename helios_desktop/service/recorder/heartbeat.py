@@ -16,7 +16,7 @@ _log = logging.getLogger(__name__)
 async def send_heartbeats(
     url: Callable[[], str], is_ready: Callable[[], bool], sleep: Callable[[float], Awaitable[object]] = asyncio.sleep
 ) -> None:
-    """Send a heartbeat every `PERIOD_S` seconds while the gateway is ready and a URL is set. Runs until cancelled.
+    """Send a heartbeat once per period (`PERIOD_S`) while the gateway is ready and a URL is set. Runs until cancelled.
 
     The gateway must stay ready for a full period before each heartbeat, including the first. Otherwise, a crash-looping
     gateway would appear healthy.

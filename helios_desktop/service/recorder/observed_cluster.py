@@ -137,7 +137,7 @@ class ObservedCluster:
     """`ClusterBackend` for a real cluster. Call `run` to start monitoring and recording.
 
     Helios protocol clients receive each node's self-reported status, and the events that the monitor received or
-    inferred. Clients subscribed to `MAIN_NODE` receive leader changes and the main node's data. The main node is
+    inferred. Clients that request no specific node receive leader changes and the main node's data. The main node is
     normally the leader; see `main_node`.
 
     Args:
@@ -145,7 +145,7 @@ class ObservedCluster:
         settings: The file with the alert settings and the retention limits.
 
     Attributes:
-        last_tick_s: Event loop time of the monitor's last tick, or infinity before the first.
+        last_tick_s: Event loop time of the monitor's last clock tick, or infinity before the first.
     """
 
     is_simulated = False
@@ -171,7 +171,7 @@ class ObservedCluster:
         self._members: tuple[str, ...] = ()
         self._running: frozenset[str] = frozenset()
         self._state = ClusterState()
-        """The state from which `_members` and `_running` were derived."""
+        """The cluster state from which the member list and the set of running nodes were derived."""
 
         self.last_tick_s = math.inf
         self._has_failed = False
@@ -354,7 +354,7 @@ class ObservedCluster:
         return replace(uptime.value, current_uptime=format_duration(current_ns), statistics=None)
 
     def checkpoint(self) -> Checkpoint | None:
-        """Return the monitor's state, the graph samples of the last `RECENT_NS`, and the cluster's name and label.
+        """Return the monitor's state, its recent graph samples (`RECENT_NS`), and the cluster's name and label.
 
         Returns None if there is no monitor.
         """
@@ -553,7 +553,10 @@ class ObservedCluster:
                     self._notify(NodeEvent(node, replace(change, peer_address=change.peer_address or "")))
 
     def _notify_node(self, event: NodeEvent) -> None:
-        """Send an event to its node's clients, and also to `MAIN_NODE` clients if it comes from the main node."""
+        """Send an event to its node's clients.
+
+        Events from the main node, normally the leader, also go to clients that requested no specific node.
+        """
         self._notify(event)
         if event.node == self.main_node():
             self._notify(NodeEvent(MAIN_NODE, event.body))

@@ -72,7 +72,7 @@ class OverloadController:
         self._hold_s = _FIRST_HOLD_S
 
     async def run(self) -> None:
-        """Sample the event loop's delay and the CPU time periodically, and pass them to `add`, until cancelled."""
+        """Periodically sample event loop lag and CPU time to adjust the throttle, until cancelled."""
         loop = asyncio.get_running_loop()
         while True:
             due_s = loop.time() + _PERIOD_S
@@ -81,7 +81,7 @@ class OverloadController:
             self.add(max(0.0, loop.time() - due_s), time.process_time() - cpu_s)
 
     def add(self, delay_s: float, cpu_s: float) -> None:
-        """Add a sample, and adjust the throttle once there are enough samples. A change of `problem` is logged.
+        """Add a sample, and adjust the throttle once there are enough samples. Overload status changes are logged.
 
         Args:
             delay_s: Lag of the sampling timer.

@@ -27,7 +27,7 @@ class Check(StrEnum):
     def is_required(self) -> bool:
         """Whether this check must pass for the gateway to be ready.
 
-        Only `SHARING` is optional, because the recorder also works without NATS.
+        Only the NATS check (`SHARING`) is optional, because the recorder also works without NATS.
         """
         return self is not Check.SHARING
 

@@ -21,7 +21,7 @@ This detects a hung disk, where writes block instead of raising an error.
 
 
 def slowdown_of(state: ClusterState) -> int:
-    """Return the highest polling interval multiplier among the connected observers (1 is the normal rate)."""
+    """Return the highest polling interval multiplier among the connected servers (1 is the normal rate)."""
     polling = (observer for observer in state.active_observers if observer.connection.phase not in NOT_CONNECTED)
     return max((observer.capabilities.slowdown for observer in polling), default=1)
 

@@ -15,7 +15,10 @@ _RECENT_NS: Final = 30 * NS
 
 
 class LeaderStateChange(StateChange, frozen=True, gc=False):
-    """A `state_change` message for `MAIN_NODE` subscribers, reporting that `node_id` gained or lost leadership."""
+    """A `state_change` message reporting that `node_id` gained or lost leadership.
+
+    Sent to clients that requested no specific node.
+    """
 
     node_id: str
 
@@ -68,7 +71,7 @@ def measured_latency(report: MemberReport, now_ns: EpochNs) -> Latency | None:
 
     Args:
         report: The member's latest report.
-        now_ns: The current time, used to exclude stale entries of `report.measurements`.
+        now_ns: The current time, used to exclude stale measurements.
 
     Returns:
         Statistics for status requests, peer round trips and each kind of write, or None if there are no samples.

@@ -207,7 +207,7 @@ class AccountDatabase:
             return connection.execute("SELECT username, address FROM login ORDER BY rowid").fetchall()
 
     def save_login(self, username: str, address: str) -> None:
-        """Record a user's login from `address`, a client IP address as returned by `rate_key`.
+        """Record that a user logged in from `address`, the client's IPv4 address or IPv6 /64 network.
 
         The last `MAX_ADDRESSES` addresses of each user are kept. Blocks, and raises `AccountFileError` on failure.
         """
@@ -379,7 +379,7 @@ class AccountFile:
         self._last_error = ""
 
     def __bool__(self) -> bool:
-        """Return whether the last `load` or `reload` found at least one enabled account."""
+        """Return whether at least one account was enabled when the file was last read."""
         return bool(self._enabled)
 
     def exists(self) -> bool:
@@ -411,7 +411,7 @@ class AccountFile:
         return result
 
     def find(self, username: str) -> Account | None:
-        """Return the account as of the last `reload`, or None if it is unknown or disabled."""
+        """Return the cached account, or None if it is unknown or disabled."""
         return self._enabled.get(username)
 
     async def reload(self) -> None:
@@ -437,7 +437,7 @@ class AccountFile:
     async def save_login(self, username: str, address: str) -> None:
         """Record a user's login in a worker thread. Errors are logged, not raised.
 
-        `address` is the client's IP address, as returned by `rate_key`.
+        `address` is the client's IPv4 address or IPv6 /64 network.
         """
         try:
             await asyncio.to_thread(self._database.save_login, username, address)
@@ -501,7 +501,7 @@ class DemoOrStoredAccounts:
         return await (DEMO_ACCOUNTS if self.is_demo() else self._file).verify(username, password)
 
     def find(self, username: str) -> Account | None:
-        """Return the account as of the last `reload`, or None if it is unknown or disabled."""
+        """Return the cached account, or None if it is unknown or disabled."""
         return (DEMO_ACCOUNTS if self._is_demo else self._file).find(username)
 
     async def reload(self) -> None:
@@ -517,7 +517,7 @@ class DemoOrStoredAccounts:
         return self._file.logins()
 
     async def save_login(self, username: str, address: str) -> None:
-        """Record a user's login from `address`, a client IP address as returned by `rate_key`.
+        """Record that a user logged in from `address`, the client's IPv4 address or IPv6 /64 network.
 
         Does nothing while the demo accounts are in use. Errors are logged, not raised.
         """

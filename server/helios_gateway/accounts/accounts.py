@@ -150,7 +150,7 @@ class Accounts(Protocol):
         """
 
     async def save_login(self, username: str, address: str) -> None:
-        """Record that a user logged in from `address`, which is the `rate_key` of the client's IP address.
+        """Record that a user logged in from `address`, the client's IPv4 address or IPv6 /64 network.
 
         Does nothing for accounts that exist only in memory. Never raises.
         """

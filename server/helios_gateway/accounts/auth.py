@@ -257,7 +257,7 @@ class AuthService:
         return TokenClaims(session.account.username, session.account.role, claims.sid)
 
     def session_state(self, sid: str) -> SessionState:
-        """Return the state of the login session with this `TokenClaims.sid`, or REVOKED if it is unknown.
+        """Return whether a login session is alive, expired or revoked. An unknown session ID counts as revoked.
 
         A session is alive until its newest access token expires.
         """
@@ -267,7 +267,7 @@ class AuthService:
         return SessionState.ALIVE if session.expires_at_s > self._now_s() else SessionState.EXPIRED
 
     def log_out(self, sid: str) -> None:
-        """Revoke the login session with this `TokenClaims.sid`. The user's other sessions continue."""
+        """Revoke the login session with ID `sid`. The user's other sessions stay valid."""
         self._revoke([sid])
 
     def revoke_user(self, username: str) -> int:
@@ -291,7 +291,7 @@ class AuthService:
         self._remove_expired()
 
     async def run(self, period_s: float) -> None:
-        """Call `check_accounts` periodically until cancelled."""
+        """Periodically revoke the sessions of changed accounts and remove expired sessions, until cancelled."""
         while True:
             await asyncio.sleep(period_s)
             await self.check_accounts()

@@ -95,7 +95,7 @@ class AccessPolicy:
         self.rules = rules
 
     def address(self, request: web.Request) -> str:
-        """Return the client address or network used for rate limiting and logging (see `rate_key`)."""
+        """Return the client's IPv4 address or IPv6 /64 network, for rate limiting and logging."""
         client = _forwarded_client(request) if self.rules.is_proxied else None
         return rate_key(client or request.remote or "")
 
@@ -138,7 +138,10 @@ class AccessPolicy:
         return claims
 
     def require_admin(self, request: web.Request) -> TokenClaims:
-        """Authorize a request like `authorize`, requiring the admin role."""
+        """Check that the request is from an admin, and return the token's claims.
+
+        Raises an `HTTPException`: 401 without a valid token, or 403 if the user is not an admin.
+        """
         return self.authorize(request, lambda claims: claims.is_admin)
 
     def authorize_metrics(self, request: web.Request) -> None:
@@ -159,8 +162,8 @@ class AccessPolicy:
     def reject_proxy(self, request: web.Request) -> web.Response | None:
         """Return a 403 response if the request came through an unexpected proxy, otherwise None.
 
-        A proxy is expected only if `AccessRules.is_proxied` is set. Without this check, all proxied clients would
-        appear local, and could use demo passwords and fault injection.
+        A proxy is expected only if the gateway is configured to run behind one. Without this check, all proxied clients
+        would appear local, and could use demo passwords and fault injection.
         """
         if self.rules.is_proxied or not any(map(_is_proxy_header, request.headers)):
             return None
@@ -203,7 +206,7 @@ class AccessPolicy:
         return None
 
     def is_allowed_origin(self, origin: str) -> bool:
-        """Return whether `origin` is in `AccessRules.allowed_origins`, or is an HTTP(S) origin on a loopback host.
+        """Return whether `origin` is on the configured allowlist, or is an HTTP(S) origin on a loopback host.
 
         Args:
             origin: The value of the Origin header, such as "https://example.com:8443".

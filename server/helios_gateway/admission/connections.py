@@ -41,10 +41,10 @@ _EVICTION_GRACE_S = 0.25
 Without it, an attacker who reconnects rapidly could evict every client before the client has authenticated.
 """
 _MAX_GRACE_CONNECTIONS: Final = 4
-"""Per-address connection limit for the eviction grace period.
+"""Maximum number of unauthenticated connections that an address can have and still get the eviction grace period.
 
-The limit applies when the gateway is full. An address with more unauthenticated connections than this gets no grace
-period. Without the limit, one address could fill the gateway with new connections and make all other clients wait.
+The limit applies when the gateway is full. Without it, one address could fill the gateway with new connections and make
+all other clients wait.
 """
 _CAPACITY_POLL_S: Final = 0.01
 
@@ -289,7 +289,7 @@ class _RejectedConnection(asyncio.Protocol):
 
 
 def _raw_response(status: int, message: str, fields: str = "") -> bytes:
-    """Build a raw HTTP response in the format of `http_protocol.text`, for use before a request is parsed."""
+    """Build a raw plain-text HTTP response, for rejecting a connection before its request is parsed."""
     return (
         f"HTTP/1.1 {status} {HTTPStatus(status).phrase}\r\nServer: helios-gateway\r\nConnection: close\r\n"
         f"Content-Type: text/plain; charset=utf-8\r\nX-Content-Type-Options: nosniff\r\n"

@@ -24,10 +24,10 @@ This matches the number of hashing threads. Further attempts wait, and are check
 turn comes. Sending guesses in parallel therefore does not bypass the backoff.
 """
 _MAX_GUESSING_ADDRESSES: Final = 20
-"""Multiplier that limits password guessing against one user from many addresses.
+"""A user's budget of failed logins, as a multiple of the failures allowed per address before backoff.
 
-A user's failure budget is this value times `Limits.login_free`. It is shared by all addresses that are not known for
-the user (see `LoginThrottle`). Once the budget is exhausted, the user's logins from such addresses are throttled.
+This limits distributed password guessing. All addresses that are not known for the user (see `LoginThrottle`) share the
+budget, and the user's logins from them are throttled once it is exhausted.
 """
 _SUSPECT_S: Final = 86_400.0
 """Time for which an address is considered suspect after a failed login.
@@ -99,7 +99,7 @@ class LoginThrottle:
 
         Args:
             username: The unvalidated username sent by the client.
-            address: The client's address, from `AccessPolicy.address`.
+            address: The client's IPv4 address or IPv6 /64 network.
             log_in: Checks the password. It is called at most once.
 
         Returns:

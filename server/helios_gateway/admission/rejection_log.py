@@ -38,7 +38,7 @@ class RejectionLog:
         """Count and log a rejected connection or request.
 
         Args:
-            reason: The label in `Metrics.refused`.
+            reason: The metric label under which the rejection is counted.
             client_label: The client's address, or `USER at ADDRESS`, for the log.
             message: The log message, without user input, such as "too many new connections".
         """
@@ -49,7 +49,7 @@ class RejectionLog:
         """Count and log a limit violation on an open socket.
 
         Args:
-            reason: The label in `Metrics.abused`.
+            reason: The metric label under which the violation is counted.
             client_label: The client's address, or `USER at ADDRESS`, for the log.
             message: The log message, without user input, such as "it sends malformed messages".
         """

@@ -11,7 +11,7 @@ class Slot:
     """One connection's entry in a `SlotTable`.
 
     Attributes:
-        peer: The TCP peer's address, as normalised by `rate_key`.
+        peer: The TCP peer's IPv4 address or IPv6 /64 network.
         address: The client's address, in the same form. Behind a proxy, it equals `peer` until a request's
             X-Forwarded-For header identifies the client.
         since_s: The monotonic time at which the connection was accepted or last became evictable again.

@@ -46,7 +46,7 @@ class GatewayHealth:
     def is_alive(self) -> bool:
         """Return False if a task has failed or a cluster backend has stalled, otherwise True.
 
-        A backend has stalled if its `last_tick_s` is more than `STALL_TIMEOUT_S` old. A paused simulation does not
+        A backend has stalled if it has made no progress for more than `STALL_TIMEOUT_S`. A paused simulation does not
         count as stalled. Must be called on the event loop.
         """
         last_tick_s = min((cluster.last_tick_s for cluster in self._watched.values()), default=math.inf)

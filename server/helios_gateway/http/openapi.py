@@ -82,7 +82,7 @@ def schema_of(kind: Any) -> Schema:
 
 
 def reference(name: str) -> Schema:
-    """Return a `$ref` object that points to the schema `name`, a key in the result of `components_of`."""
+    """Return a `$ref` object that points to the component schema `name`."""
     return {"$ref": _REFERENCE.format(name=name)}
 
 

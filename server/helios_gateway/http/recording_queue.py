@@ -69,7 +69,7 @@ class RecordingQueue:
             cluster: Any string that identifies the cluster.
 
         Raises:
-            QueueFullError: The wait exceeded `WAIT_S`, or too many files for this cluster are still being created.
+            QueueFullError: The wait timed out (`WAIT_S`), or too many files for this cluster are still being created.
         """
         with ExitStack() as held:
             try:

@@ -224,7 +224,7 @@ async def _send_file(request: web.Request, path: Path) -> web.StreamResponse:
 def add_admin_routes(router: web.UrlDispatcher, cluster: ClusterBackend, access: AccessPolicy, port_node: str) -> None:
     """Add the routes under `/admin` (wire.md §5), if the cluster supports them.
 
-    `port_node` is the node for requests without `?node=`, or "" for the main node.
+    `port_node` is the node for requests without `?node=`, or "" for the cluster's default node.
     """
     if (read := cluster.admin) is None:
         return

@@ -41,7 +41,7 @@ class NodeBackend:
         self._listener: Callable[[Notice], None] = lambda _notice: None
 
     async def check_functions(self) -> None:
-        """Run each callback once, so that a `WrongKeyError` is raised at startup instead of logged later.
+        """Run each callback once, so that unknown or missing keys in its result raise `WrongKeyError` at startup.
 
         Other errors are ignored, since the node may not be ready yet.
         """
@@ -52,7 +52,7 @@ class NodeBackend:
                 self._name = outcome.node_id
 
     def publish(self, body: Any) -> None:
-        """Send a body from the `MessageConverter` to the clients."""
+        """Send an already validated message body to the node's clients."""
         self._listener(NodeEvent(MAIN_NODE, body))
         self._listener(NodeEvent(self._name, body))
 

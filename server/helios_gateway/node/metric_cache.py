@@ -35,7 +35,7 @@ class MetricCache:
             return fits
 
     def data(self) -> dict[str, Any]:
-        """Return the `data` of a `custom_metrics` message with all series."""
+        """Return all cached series as the payload of a `custom_metrics` message."""
         with self._lock:
             lists = {name: list(series.values()) for name, series in self._series.items()}
         return {name: series if len(series) > 1 else series[0] for name, series in lists.items()}

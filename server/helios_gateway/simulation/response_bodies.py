@@ -291,7 +291,7 @@ def snapshot_statistics(snapshots: Sequence[SnapshotRecord], now_s: float) -> Sn
     """Return the index, term, size, age and write duration of a node's latest snapshot.
 
     Args:
-        snapshots: The node's snapshots, oldest first. If there are none, `has_snapshot` is False.
+        snapshots: The node's snapshots, oldest first. If empty, the result only says that there is no snapshot.
         now_s: The current time, in simulated seconds.
     """
     if not snapshots:

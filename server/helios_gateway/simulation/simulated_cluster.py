@@ -43,7 +43,7 @@ from helios_protocol.timestamps import NS, EpochNs
 
 TICK_S: Final = 0.1
 _MAX_TICK_S: Final = 0.5
-"""Cap on the elapsed real time by which one tick advances the simulation.
+"""Maximum amount of real time that one simulation step can cover.
 
 If the event loop stalls for longer, the excess time is not simulated.
 """
@@ -75,13 +75,13 @@ class SimulationClock:
     def advance(self, simulated_s: float, wall_ns: EpochNs) -> None:
         """Record that the simulation has reached `simulated_s` at `wall_ns`.
 
-        The speed is assumed to be constant since the last `add_point`.
+        The speed is assumed to be constant since the last interpolation point.
         """
         self._now_s = simulated_s
         self._now_ns = wall_ns
 
     def add_point(self, simulated_s: float, wall_ns: EpochNs) -> None:
-        """Advance the clock like `advance`, and store the two times as an interpolation point.
+        """Advance the clock, and store an interpolation point that maps `simulated_s` to `wall_ns`.
 
         Call this before changing the speed.
         """
@@ -99,8 +99,8 @@ class SimulationClock:
         A jump shifts the wall-clock times of later events only. Earlier events keep their timestamps.
 
         Args:
-            wall_ns: The wall-clock time at which the step starts. It counts as a jump if it differs from the time of
-                the last `advance` by more than `_CLOCK_JUMP_NS`.
+            wall_ns: The wall-clock time at which the step starts. It counts as a jump if it differs from the end of the
+                previous step by more than `_CLOCK_JUMP_NS`.
         """
         if abs(wall_ns - self._now_ns) > _CLOCK_JUMP_NS:
             self.add_point(self._now_s, self._now_ns)
@@ -109,8 +109,8 @@ class SimulationClock:
     def wall_ns(self, simulated_s: float) -> EpochNs:
         """Convert a simulated time to wall-clock time.
 
-        A time before the constructor's `simulated_s` is extrapolated at real-time speed. A time that the
-        simulation has not reached yet gives the wall-clock time of the last `advance`.
+        Times before the clock's start are extrapolated at real-time speed. Future times are clamped to the simulation's
+        current time.
         """
         index = bisect_left(self._simulated_s, simulated_s)
         if index == 0:
@@ -143,7 +143,7 @@ class SimulatedCluster:
         description: A one-line description, printed at startup.
 
     Attributes:
-        last_tick_s: The event loop time of the last `run` iteration. Advances even while paused.
+        last_tick_s: The event loop time of the last simulation loop iteration. Advances even while paused.
     """
 
     is_simulated = True
@@ -264,11 +264,11 @@ class SimulatedCluster:
         return self._clock.wall_ns(self._simulation.now_s)
 
     def catch_up(self, seconds: float, *, is_caught_up: bool = False) -> None:
-        """Fast-forward through the history of a cluster that was created with `since_ns`.
+        """Fast-forward a simulation whose start was backdated.
 
         Args:
             seconds: The number of simulated seconds to advance.
-            is_caught_up: Whether this step reaches the current time. `run` then continues in real time.
+            is_caught_up: Whether this step reaches the current time. The simulation then continues in real time.
         """
         until_s = self._simulation.now_s + seconds
         while (left_s := round(until_s - self._simulation.now_s, 9)) > 0:

@@ -29,7 +29,7 @@ class Client:
         sid: The login session ID.
         topics: The subscribed topics.
         prev: The sequence number of the last message for this client, even if it was dropped. Initially 0.
-        unsent_bytes: The queue size. `Channel` drops messages while it is above the limit.
+        unsent_bytes: The queue size. New messages are dropped while it is above the limit.
         lost: The number of dropped messages not yet reported to the client.
         lagging_since_s: The time at which the first of the `lost` messages was dropped.
         pinged_s: The time at which the last ping was queued. Initially the connection time.
@@ -53,12 +53,12 @@ class Client:
     _queue: asyncio.Queue[tuple[bytes, WSMsgType] | None] = field(default_factory=asyncio.Queue)
 
     def put(self, payload: bytes, kind: WSMsgType = WSMsgType.TEXT) -> None:
-        """Queue a frame for `write` and update `unsent_bytes`. Does not block or enforce any limit."""
+        """Add a frame to the send queue, without blocking or enforcing the queue's size limit."""
         self.unsent_bytes += len(payload)
         self._queue.put_nowait((payload, kind))
 
     async def write(self) -> None:
-        """Send queued frames until `end` is called or sending fails.
+        """Send queued frames until the send queue is closed (see `end`) and flushed, or sending fails.
 
         Run this once per client, concurrently with reading the socket. `OSError` is suppressed.
         """
@@ -68,7 +68,7 @@ class Client:
                 await self.socket.send_frame(*frame)
 
     def end(self, code: int, reason: str, grace_s: float) -> tuple[int, bytes]:
-        """Signal `write` to stop once the queue is flushed. Only the first call has an effect.
+        """Close the send queue, so that sending stops once it is flushed. Only the first call has an effect.
 
         Args:
             code: The WebSocket close code.

@@ -1,4 +1,4 @@
-"""Determine membership, leadership, reachability and write availability from all observers' reports.
+"""Determine membership, leadership, reachability and write availability from all servers' reports.
 
 Each of these is decided in exactly one module. Root cause diagnosis belongs in `rules/`.
 

@@ -24,11 +24,13 @@ status can arrive early.
 
 
 def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
-    """Return whether clients write so often that every status should show new commits.
+    """Return whether clients write so often that every status report should show new commits.
 
     `advances` are the observed increases in the commit index or revision. The last three intervals between them,
-    excluding outages, must average at most `BUSY_GAP_NS` per write, scaled to the polling rate. No interval may exceed
-    both that limit and 1.6 status periods. False if there are fewer than three intervals.
+    excluding outages, must show frequent writes and no long pause. False if there are fewer than three intervals.
+
+    Writes are frequent if they average at most `BUSY_GAP_NS` apart, scaled to the polling rate. A pause is long if it
+    exceeds both that limit and 1.6 status periods.
     """
     steps = _steps(evidence, advances)[-3:]
     gap_ns = evidence.scale_duration(BUSY_GAP_NS)
@@ -41,8 +43,8 @@ def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
 def was_busy_at(evidence: Evidence, at_ns: EpochNs) -> bool:
     """Return whether clients were still writing frequently at `at_ns`.
 
-    Writes must have been frequent enough to show in every status (`is_busy`), and the last write must be no more than
-    three status periods before `at_ns`.
+    Writes must have been frequent enough to show in every status report. The last write must be at most three reporting
+    intervals before `at_ns`.
     """
     advances = evidence.state.writes.advances
     return is_busy(evidence, advances) and at_ns - advances[-1].at_ns <= 3 * evidence.capabilities.status_period_ns

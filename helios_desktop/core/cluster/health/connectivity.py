@@ -27,10 +27,10 @@ class PeerLink(NamedTuple):
 
 
 def peer_links(state: ClusterState) -> list[PeerLink]:
-    """Return the pairs of members that are known to be in or out of contact with each other, sorted by ID.
+    """Return the network links between members that are known to be up or down, sorted by member ID.
 
-    A pair is out of contact if either member currently reports losing the other, or if one is the leader and the other
-    is partitioned. Otherwise, it is in contact if one hears from the other and both are reachable.
+    A link is down if either member reports losing the other, or if it joins the leader to a partitioned member.
+    Otherwise, it is up if one member hears from the other and both are reachable.
     """
     evidence = Evidence(state)
     health = state.health

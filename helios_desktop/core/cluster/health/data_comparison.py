@@ -31,7 +31,7 @@ class ComparedData(NamedTuple):
 
     @property
     def text(self) -> str:
-        """User-facing description of the result. Raises ValueError if `groups` is empty."""
+        """User-facing description of the result. Raises `ValueError` if fewer than two hashes were comparable."""
         largest, *others = self.groups
         revision = self.revision
         names = names_text(sorted_names(chain.from_iterable(self.groups)))

@@ -26,9 +26,9 @@ def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: O
     """Return whether the cluster-wide term decreased, as happens when a cluster is replaced or restored from backup.
 
     Args:
-        state: The state containing `after`, with its term not yet updated.
-        before: The observer before its new status.
-        after: The observer with the new status.
+        state: The cluster state containing `after`, with its term not yet updated.
+        before: The reporting server's state before its new status.
+        after: The same server's state with the new status.
     """
     term = after.report.latest_term or 0
     cluster_term = state.term or 0
@@ -75,9 +75,9 @@ def suspect_data_loss(state: ClusterState, before: ObserverState, after: Observe
     """Record an unconfirmed `DataLoss` if a new status shows that the term or the stored data has regressed.
 
     Args:
-        state: The state containing `after`, with its term and write history not yet updated.
-        before: The observer before its new status.
-        after: The observer with the new status.
+        state: The cluster state containing `after`, with its term and write history not yet updated.
+        before: The reporting server's state before its new status.
+        after: The same server's state with the new status.
     """
     old = before.report.status
     new = after.report.status
@@ -127,8 +127,8 @@ def confirm_data_losses(state: ClusterState, evidence: Evidence) -> ClusterState
     """Confirm or discard suspected data losses, based on the newer statuses in `evidence`.
 
     A suspected loss is dropped if a newer status shows that the term and the data are back at their earlier levels. It
-    is confirmed if newer statuses still fall short after more than one status polling interval. Every loss is dropped
-    after `DATA_LOSS_NS`. Confirming a cluster-wide loss resets the write history (`state.writes`).
+    is confirmed if newer statuses still fall short after more than one status polling interval. All loss records expire
+    after a retention time (`DATA_LOSS_NS`). Confirming a cluster-wide loss resets the write history.
     """
     records = []
     for record in state.data_losses:

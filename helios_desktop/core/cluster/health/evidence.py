@@ -228,8 +228,8 @@ class Evidence:
     def is_cut_off(self, node: str) -> bool:
         """Return whether the member's metrics show that it is partitioned from its peers.
 
-        True if the member is disconnected from every peer, or from more peers than could have failed. Only peers
-        without current metrics can have failed, so any further missing connection is to a running peer.
+        True if the member is disconnected from every peer, or from more peers than could be down. Peers with current
+        metrics are known to be running.
         """
         peers = self._started_peers(node)
         unmeasured_peers = sum(not self.measurements(peer) for peer in peers)
@@ -298,7 +298,7 @@ class Evidence:
         """Return whether the monitor's first attempt to connect to a member may still be pending.
 
         The monitor discovers the other members only after the first server has sent two statuses, and connecting to
-        them can take many seconds. Always False if the servers do not support discovery (`Capabilities.lists_servers`).
+        them can take many seconds. Always False if the servers do not support discovery.
 
         Args:
             node: The member's ID, or None for any member.
@@ -321,8 +321,7 @@ class Evidence:
         """Return whether the monitor is connected to the member's own server, or is trying to connect.
 
         A server's node ID is unknown until it responds. Members without a known server therefore count as monitored if
-        there are at least as many failing, unidentified servers as there are such members, because each member could be
-        behind one of those servers.
+        there are enough failing, unidentified servers to account for them all.
         """
         nameless = sum(observer.node is None and observer.is_failing for observer in self.state.active_observers)
         return node in self.observers or nameless >= len(self.state.members) - len(self.observers)
@@ -337,8 +336,8 @@ class Evidence:
     def lacks_quorum_without(self, voters: int) -> bool:
         """Return whether the cluster would lack a quorum with the given number of voters unavailable.
 
-        `voters` is the total number of unavailable voters, including any that are already down. If the servers commit
-        with exactly half of the votes (`is_half_enough`), one voter fewer than `quorum` suffices.
+        `voters` is the total number of unavailable voters, including any that are already down. The result allows for
+        servers that accept exactly half of the votes as a quorum.
         """
         needed_voters = self.quorum - 1 if self.is_half_enough else self.quorum
         return len(self.voters) - voters < needed_voters

@@ -40,8 +40,8 @@ def find_leadership(evidence: Evidence) -> Leadership:
     Members that claim to be leader are checked first, highest term first. A claim is accepted unless the member has
     been deposed or is known to be unable to commit.
 
-    If the member cannot commit but a majority still follows in its term, `exists` is True and `leader` is None. Once
-    the followers' responses are overdue, `leader` and `gets_no_responses` are set as well.
+    If the member cannot commit but a majority still follows in its term, the result is an unidentified leader. Once the
+    followers' responses are overdue, the member is named as a leader that gets no responses.
 
     If no claim holds, leadership is inferred from the followers' reports, and may be unknown.
     """
@@ -99,8 +99,8 @@ def _is_deposed(claim: _Claim, leaderless: Collection[str], evidence: Evidence) 
 def _are_responses_overdue(claim: _Claim, followers: Collection[str], evidence: Evidence) -> bool:
     """Return whether the leader should have had responses from a majority by now.
 
-    True if no commit was seen within `evidence.cut_off_ns`, although enough `followers` for a quorum (counting the
-    leader) have been running long enough to respond.
+    True if no commit was seen within the partition timeout (`evidence.cut_off_ns`), although enough followers for a
+    quorum (counting the leader) have had time to respond.
     """
     advances = evidence.state.writes.advances
     if advances and evidence.now_ns - advances[-1].at_ns <= evidence.cut_off_ns:
@@ -151,7 +151,7 @@ def find_elections(state: ClusterState, since_ns: EpochNs) -> list[LeadershipSpa
 
 
 def election_time_ns(state: ClusterState, span: LeadershipSpan) -> EpochNs | None:
-    """Return the time of the election that started `span`, a period of leadership from `state.leaderships`.
+    """Return the time of the election that started a period of leadership.
 
     Return None if the election was not observed, or was only detected at the end of a period without data.
     """
@@ -303,7 +303,7 @@ def is_steady_follower(observer: ObserverState, timeout_ns: int = NS) -> bool:
     True if it has been a follower in the same term for an election timeout (`timeout_ns`). Without heartbeats, it would
     have become a candidate.
 
-    The observer must have reported a role or a term, which is true of all `Evidence.valid_observers`.
+    The member must have reported a role or a term, as every member with a current report has.
     """
     report = observer.report
     return report.has_role(Role.FOLLOWER) and report.reported_ns - settled_since_ns(report) >= timeout_ns

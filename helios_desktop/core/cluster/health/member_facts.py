@@ -29,7 +29,7 @@ _CONTACT_AGE_NS: Final = 2 * NS
 _REPLACED_WITHIN: Final = 3
 """Time allowed for peers to notice and replace a failed leader.
 
-Expressed as a multiple of `ObserverState.valid_ns`, the age up to which a member's report counts as current. A later
+Expressed as a multiple of the age up to which a member's report counts as current (`ObserverState.valid_ns`). A later
 election is treated as unrelated to the failure.
 """
 _NO_REPORT: Final = MemberReport()
@@ -39,15 +39,16 @@ class MemberFacts:
     """Inputs to the reachability decision for one member.
 
     Args:
-        node: A key of `evidence.state.members`.
+        node: The ID of a current member.
         evidence: The members' current reports.
         leadership: The cluster's current leader and term.
-        silent: The member's observer if it is unresponsive according to `silent_servers`, otherwise None.
+        silent: The member's server if it is unresponsive while others are reporting, otherwise None. Always None if
+            servers report on their peers.
 
     Attributes:
         observer: The member's own server, if known.
         valid_observer: `observer` if its report is current, otherwise None.
-        report: The observer's last report regardless of age, or an empty report.
+        report: The server's last report regardless of age, or an empty report.
         status: The member's current status, if any.
         role: The role in the member's current report.
         last_activity_ns: The time of the member's last observed activity, if any.
@@ -202,9 +203,9 @@ class MemberFacts:
     def isolated_since_ns(self) -> int:
         """Estimated time at which an isolated candidate was cut off from the cluster.
 
-        This is when it became a candidate or stopped responding to `reporter` (normally the leader), whichever came
-        first. It is never more than `_PEERS_REPORT_NS` before the earliest possible end of the last write outage, if
-        that outage was confirmed.
+        This is when it became a candidate or a peer (normally the leader) lost contact with it, whichever came first.
+        Being a candidate during a confirmed cluster-wide outage does not imply isolation, so the estimate is no earlier
+        than the last outage's earliest possible end, minus the peers' reporting delay (`_PEERS_REPORT_NS`).
         """
         since_ns = _role_since_ns(self.report)
         if self.is_lost_by_reporter:
@@ -226,11 +227,11 @@ class MemberFacts:
 
     @property
     def reaches_no_peer(self) -> bool:
-        """Whether the member's own reports show that it is cut off from the cluster.
+        """Whether the member's own reports show that it has no leader and is cut off from its peers.
 
-        The member must have no leader. If the servers provide metrics on their peer connections, it must also be
-        disconnected from every peer, or from more peers than could have failed. With other servers, every peer that it
-        reports on (at least one) must have stopped answering its RPCs.
+        If the servers provide peer connection metrics, the member must be disconnected from every peer, or from more
+        peers than could have failed. Otherwise, every peer that it reports on (at least one) must have stopped
+        answering its RPCs.
         """
         evidence = self.evidence
         if not self.has_no_leader:
@@ -243,7 +244,7 @@ class MemberFacts:
 
     @property
     def contact_lost_ns(self) -> int:
-        """Time at which the member stopped responding to `reporter` (normally the leader), or 0 if unreported."""
+        """Time at which the reporting peer (normally the leader) lost contact with the member, or 0 if unreported."""
         return 0 if self.contact is None else self.contact.observation.received_ns - self.contact.silent_ns
 
     @property
@@ -276,9 +277,8 @@ class MemberFacts:
     def has_run_without_contact(self) -> bool:
         """Whether the member appears to be running but partitioned, rather than down or slow.
 
-        True if it has kept reporting to the monitor while `reporter` (normally the leader) has not heard from it for at
-        least `Evidence.cut_off_ns`, longer than a slow network could explain. False if the member has only just
-        recovered.
+        True if it still reports to the monitor, but a peer (normally the leader) has not heard from it for longer than
+        a slow network could explain (`Evidence.cut_off_ns`). False if the member has only just recovered.
         """
         evidence = self.evidence
         contact = self.contact
@@ -294,7 +294,7 @@ class MemberFacts:
 
     @property
     def responds_to_reporter(self) -> bool:
-        """Whether the member appears stable and has recently responded to `reporter` (normally the leader).
+        """Whether the member appears stable and has recently responded to the reporting peer (normally the leader).
 
         If the monitor has lost contact with the member, responses from before that loss are ignored.
         """
@@ -389,8 +389,8 @@ class MemberFacts:
     def misses_commits(self) -> bool:
         """Whether replication to the member has stalled although the cluster has a leader.
 
-        True if its commit index is unchanged over at least two statuses, and is more than one entry behind what the
-        cluster had committed over 2 s before the latest status.
+        True if its commit index is behind the cluster's and unchanged over at least two status reports. A lag of one
+        entry or 2 s is tolerated.
         """
         last = self.report.statuses[-1]
         # Some servers propagate a commit only with the next entry.
@@ -479,9 +479,9 @@ class MemberFacts:
     def missing_link_report(self) -> Observation | None:
         """A peer's metrics message showing that its connection to this silent member is down, or None.
 
-        Metrics show how many peer connections are down, but not which. Every member with current metrics must therefore
-        lack at least as many connections as there are started members without metrics. Always None if this member's own
-        server is unknown.
+        Metrics show how many peer connections are down, but not which. If N started members send no metrics, every
+        other member must therefore report at least N missing connections. Always None if this member's own server is
+        unknown.
         """
         if self.observer is None:
             return None

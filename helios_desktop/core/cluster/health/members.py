@@ -32,15 +32,15 @@ Members = Mapping[str, ListedMember]
 
 
 def with_change(state: ClusterState, change: MemberChange) -> ClusterState:
-    """Append `change` to `state.changes`, keeping the last 200 entries. `members` is not updated."""
+    """Add `change` to the history of member changes, keeping the last 200. The member list is not updated."""
     return replace(state, changes=(*state.changes[1 - _MAX_CHANGES :], change))
 
 
 def forget_old_changes(state: ClusterState) -> ClusterState:
-    """Expire member changes older than `KEPT_CHANGES_NS`.
+    """Expire member changes that are past their retention time (`KEPT_CHANGES_NS`).
 
-    A "dropped" change, which records that a node vanished from a member list without a quorum's agreement, does not
-    expire while its node is still a member.
+    If a node vanished from a member list without a quorum's agreement, that change is kept while the node is still a
+    member.
     """
     changes = tuple(
         change
@@ -51,7 +51,7 @@ def forget_old_changes(state: ClusterState) -> ClusterState:
 
 
 def after_peer_change(state: ClusterState, change: PeerChange, observation: Observation) -> ClusterState:
-    """Apply a pushed membership change to the member list, and record it in `changes`.
+    """Apply a server-pushed membership change to the member list, and add it to the change history.
 
     Args:
         state: The cluster state. It is returned unchanged if it already reflects the change, has no members yet, or
@@ -77,16 +77,16 @@ def after_peer_change(state: ClusterState, change: PeerChange, observation: Obse
 def after_member_list(
     state: ClusterState, before: ObserverState, after: ObserverState
 ) -> tuple[ClusterState, list[PeerChange]]:
-    """Update the known members from the member list that one server (an observer) reports.
+    """Update the known members from the member list that one server reports.
 
     The leader's list replaces the known members. A follower's list can be out of date, so only the changes since its
-    previous list are applied. In both cases, an addition or removal is reported only if this observer's own list
+    previous list are applied. In both cases, an addition or removal is reported only if this server's own list
     changed. Otherwise, a new leader that never learned of an added member would appear to have removed it (wire.md §4).
 
     Args:
         state: The state with the members known so far.
-        before: The observer with its previous list.
-        after: The observer with its new list.
+        before: The server's state with its previous list.
+        after: The server's state with its new list.
 
     Returns:
         The new state and any changes that the server has not already pushed.
@@ -129,7 +129,7 @@ def after_member_list(
 
 
 class _MemberLists(NamedTuple):
-    """An observer's current and previous member lists. `earlier` is None for the first list."""
+    """A server's current and previous member lists. `earlier` is None for the first list."""
 
     observer: ObserverState
     present: Members
@@ -138,7 +138,7 @@ class _MemberLists(NamedTuple):
 
 
 def _differences(state: ClusterState, lists: _MemberLists) -> tuple[set[str], set[str]]:
-    """Compare an observer's list with the known members, and return the added and the missing node IDs."""
+    """Compare a server's member list with the known members, and return the added and the missing node IDs."""
     known_nodes = state.members.keys()
     listed_nodes = lists.present.keys()
     earlier = lists.earlier
@@ -193,7 +193,7 @@ def _confirm_removals(
 def _seen_changes(lists: _MemberLists, added: set[str], removed: set[str]) -> list[PeerChange]:
     """Return the additions and removals to report as events.
 
-    Only changes visible between the observer's previous and current lists are reported. Other differences from the
+    Only changes visible between the server's previous and current member lists are reported. Other differences from the
     known members are corrections, which are applied without an event.
     """
     earlier = lists.earlier
@@ -233,7 +233,7 @@ def _with_members(state: ClusterState, members: Members) -> ClusterState:
 
 
 def _with_details(state: ClusterState, listed: Members, observer: ObserverState, *, is_current: bool) -> ClusterState:
-    """Update the known members' names, addresses and learner flags from an observer's member list.
+    """Update the known members' names, addresses and learner flags from a server's member list.
 
     An etcd member has no name until it first starts, so its key can change. Its colour, role history, changes and open
     incidents then move to the new name.
@@ -318,7 +318,7 @@ def _drop(state: ClusterState, nodes: set[str]) -> tuple[ClusterState, set[str]]
     """Record that `nodes` were dropped from a member list without a quorum's consent.
 
     Returns:
-        The new state, and the nodes that were dropped more than `KEPT_CHANGES_NS` ago and now count as removed.
+        The new state, and the nodes that have been missing long enough (`KEPT_CHANGES_NS`) to count as removed.
     """
     dropped_ns = {change.node: change.at_ns for change in state.changes if change.kind == "dropped"}
     for node in sorted(nodes - dropped_ns.keys()):

@@ -74,7 +74,7 @@ def _with_own_stats(node: NodeState, observer: ObserverState, roles: Sequence[Ro
 
 
 def with_latest_stats(state: ClusterState) -> ClusterState:
-    """Return the state with up-to-date node statistics, including updates that the reducer defers to the next tick."""
+    """Return the state with its node statistics refreshed now, rather than at the next timer tick."""
     nodes = collect_nodes(Evidence(state), state.health.leader, state.health.members)
     return state if nodes is state.nodes else replace(state, nodes=nodes)
 

@@ -4,8 +4,8 @@ The entry point is `update_outages`: it opens an outage, extends it while report
 write. `_OutageFacts` holds its inputs, and the remaining sections handle each step's special cases. Later,
 `restart_outages.py` adds outages inferred from uptimes, and `unconfirmed_outages.py` retracts unsupported ones.
 
-Neither boundary is observed exactly: an outage starts within `began_ns`, and ends between `lasted_until_ns` and
-`ended_ns`.
+Neither boundary is observed exactly, so each has an earliest and a latest time: `began_ns` for the start, and
+`lasted_until_ns` and `ended_ns` for the end.
 """
 
 from collections.abc import Sequence
@@ -40,7 +40,10 @@ from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 _REGULAR_WRITES: Final = 3
-"""Minimum number of writes within `MAX_GAP_NS` for a cluster to count as active. Idle clusters have one or two."""
+"""Minimum number of recent writes (within `MAX_GAP_NS`) for a cluster to count as active.
+
+Idle clusters have one or two.
+"""
 _MAX_UNSEEN_NS: Final = 60 * NS
 """Maximum gap between two writes that can be attributed to an election.
 
@@ -53,7 +56,7 @@ class _OutageFacts:
     """Inputs to outage tracking for one evaluation.
 
     Attributes:
-        advances: Recent advances (observed increases in the cluster's write progress), oldest first.
+        advances: Recently observed increases in the commit index or revision, oldest first.
         previous_end_ns: End time of the last outage. 0 if no outage has occurred or the last one is ongoing.
         is_unconfirmed: Whether writes appear stopped, but unobserved members may still have a quorum.
         is_down: Whether the reporting members currently cannot write, even if only because of an election.
@@ -102,10 +105,7 @@ class _OutageFacts:
 
     @property
     def old_advances(self) -> list[WriteProgress]:
-        """The advances (observed increases in write progress) that precede the election in `new_term`.
-
-        Contains all recent advances if there was no election.
-        """
+        """The recent writes observed before the election that just ended, or all of them if there was no election."""
         if self.new_term > 0:
             return [advance for advance in self.advances if advance.term < self.new_term]
         return list(self.advances)
@@ -160,7 +160,7 @@ class _OutageFacts:
 def update_outages(
     evidence: Evidence, leadership: Leadership, verdict: WriteVerdict, *, is_elected: bool
 ) -> tuple[Outage, ...]:
-    """Open, extend or close an outage, and return the new `ClusterState.outages`.
+    """Open, extend or close a write outage, and return the cluster's updated outage history.
 
     Args:
         evidence: The members' current reports, and the cluster state with the outages so far.
@@ -342,8 +342,8 @@ def _begins_with_last_write(facts: _OutageFacts) -> bool:
 def _is_followed_by_pause(advance: WriteProgress, facts: _OutageFacts) -> bool:
     """Return whether a member's status confirms that writes paused after the write observed in `advance`.
 
-    The member must have caught up with that write. Its status must be at least `min_pause_ns` newer than the write, or
-    merely no older if it reports having no leader. Pushed role changes do not count.
+    The member must have caught up with that write. Its status must be newer than the write by the minimum pause
+    (`min_pause_ns`), or merely no older if it reports having no leader. Pushed role changes do not count.
     """
     for status in filter(None, map(facts.evidence.status, facts.evidence.valid_observers)):
         wait_ns = 0 if status.has_leader is False else facts.min_pause_ns
@@ -355,7 +355,7 @@ def _is_followed_by_pause(advance: WriteProgress, facts: _OutageFacts) -> bool:
 def _is_begin_seen(facts: _OutageFacts) -> bool:
     """Return whether the monitor observed the start of the outage, rather than finding it already under way.
 
-    True if the monitor would have detected an outage that started before `not_before_ns`, the assumed earliest start.
+    True if the monitor would have detected an outage that started before the assumed earliest start.
     """
     evidence = facts.evidence
     # A monitor that has just connected cannot know whether writes were stalled already.
@@ -393,7 +393,7 @@ def _beginning_after(outage: Outage, advance: WriteProgress) -> Outage:
 def _certainty(outage: Outage, facts: _OutageFacts) -> Certainty:
     """Return how certain it is that writes were down, given the outage so far and the current reports.
 
-    A new outage starts as `Certainty.PROVED`, and is downgraded if the reports are inconclusive.
+    A new outage starts as confirmed, and is downgraded if the reports are inconclusive.
     """
     if facts.verdict.is_probably_stopped:
         is_only_silence = outage.certainty is Certainty.SUSPECTED and not facts.verdict.blocked
@@ -487,7 +487,7 @@ def _is_cluster_wide_pause(advance: WriteProgress, facts: _OutageFacts) -> bool:
     """Return whether the whole cluster, not just the observed members, paused before the write in `advance`.
 
     True if the voters that are neither reporting nor known to be lost are too few to form a quorum. Otherwise, the
-    write progress must have increased by at most one more than its largest earlier step, because a partitioned minority
+    commit index or revision must have risen by at most one more than its largest earlier step. A partitioned minority
     would show a large jump when it catches up.
     """
     evidence = facts.evidence
@@ -521,11 +521,10 @@ def _has_working_leader(outage: Outage, facts: _OutageFacts) -> bool:
 
 
 def _has_new_term_committed(outage: Outage, facts: _OutageFacts) -> bool:
-    """Return whether a write in the current term shows that the election behind `outage` is over.
+    """Return whether a write in the new term shows that the election behind `outage` is over.
 
-    The recent writes must also include an earlier term, and the last write must not predate the outage's earliest
-    start. Applies only to elections noticed after they ended, so it is False once the outage has a confirmed minimum
-    duration.
+    The recent writes must also include an earlier term, and the last one must not predate the outage's earliest start.
+    Applies only to elections noticed after they ended, so it is False once the outage has a confirmed minimum duration.
     """
     if outage.shortest_ns or not facts.advances:
         return False

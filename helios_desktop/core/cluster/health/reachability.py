@@ -17,10 +17,10 @@ from helios_protocol.timestamps import NS
 
 
 def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, MemberHealth]:
-    """Return each member's role and reachability by ID. Labels are added later from the findings.
+    """Return each member's role and reachability, keyed by ID. Display labels are added later.
 
-    Unlike `assess_member`, this keeps a member marked as lost (unreachable or partitioned) until a report shows that it
-    has recovered. The mark is also cleared if the monitor has no way to see a recovery.
+    A member stays unreachable or partitioned until a report shows that it has recovered, unless the monitor has no way
+    to see a recovery.
     """
     silent = silent_servers(evidence)
     current_health = {
@@ -42,10 +42,10 @@ def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, Memb
 
 
 def _keep_lost(member: MemberHealth, evidence: Evidence) -> MemberHealth:
-    """Keep a member marked as lost (unreachable or partitioned), with its failure time, until it is seen to recover.
+    """Carry over a member's unreachable or partitioned state and failure time until it is seen to recover.
 
-    The lost state is also cleared if the monitor has no way to see a recovery. That is the case if this member is not
-    monitored or if no member is reporting.
+    The state is also cleared if a recovery could not be seen, because this member is not monitored or no member is
+    reporting.
     """
     before = evidence.state.health.members.get(member.id)
     if before is None or not before.is_lost:

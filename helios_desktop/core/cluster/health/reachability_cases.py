@@ -1,6 +1,6 @@
 """Decision table that classifies a member's reachability from the current reports.
 
-`CASES` is evaluated against `MemberFacts`. Peer reports take precedence, because a member that the monitor cannot reach
+The first matching case applies. Peer reports take precedence, because a member that the monitor cannot reach
 is not necessarily down. Without peer reports, the member's responsiveness and own statuses are used instead.
 
 In a healthy cluster, only "leader", "responding" and "following" apply. For each case, `test_reachability_cases.py` has
@@ -51,8 +51,8 @@ class Case(NamedTuple):
         text: Message template appended to the member's name. `{m}` is the `MemberFacts` instance.
         shown_by: Returns the observation to cite as evidence.
         since_ns: Returns the failure time, if known. A member that had already failed keeps its first failure time.
-        may_hang: Whether a hung member could also match this case. If so, a member that appears hung
-            (`MemberFacts.seems_to_hang`) is reported as unreachable instead of partitioned.
+        may_hang: Whether a hung member could also match this case. If so, a member that appears hung is reported as
+            unreachable instead of partitioned.
         is_begin_seen: Whether the failure's start was observed. If not, it may have been long before `since_ns`.
     """
 

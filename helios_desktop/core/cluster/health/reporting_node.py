@@ -20,7 +20,7 @@ def find_reporter(node: str, evidence: Evidence, leadership: Leadership) -> str:
 
     - If `node` is reporting too, the peer qualifies only if it gets responses from other members and `node` does not.
     - If `node` is already marked as unreachable or partitioned, or is monitored directly, any peer qualifies.
-    - Otherwise, the peer qualifies only if its own peers failed independently (see `_has_independent_peer_failures`).
+    - Otherwise, the peer qualifies only if its own peers failed independently, which a partition would not cause.
 
     Args:
         node: The ID of the member to check.

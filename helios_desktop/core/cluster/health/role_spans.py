@@ -1,4 +1,4 @@
-"""Record changes in each member's role, term and reachability as `RoleSpan` entries."""
+"""Maintain the history of each member's role, term and reachability."""
 
 from collections.abc import Mapping
 from itertools import takewhile
@@ -12,7 +12,7 @@ from helios_desktop.core.model.member_report import Role
 from helios_protocol.timestamps import NS, EpochNs
 
 MAX_ROLE_SPANS: Final = 500
-"""Maximum number of `RoleSpan` entries in each node's role history, to limit the state's size."""
+"""Maximum number of entries in each node's role history, to limit the state's size."""
 MAX_REMOVED: Final = 32
 """Maximum number of removed nodes whose role history is kept, to limit the state's size."""
 _CONFIRMED_WITHIN_NS: Final = 15 * NS
@@ -40,7 +40,7 @@ def update_role_spans(
         now_ns: The start time for new spans.
 
     Returns:
-        The new `ClusterState.role_spans`, or `spans` itself if nothing changed.
+        The updated histories by member ID, or `spans` itself if nothing changed.
     """
     updated = dict(spans)
     for name, member in health.members.items():
@@ -60,9 +60,8 @@ def update_role_spans(
 def _with_earlier_loss(spans: Spans, member: MemberHealth, now_ns: int) -> Spans:
     """Backdate a member's newly confirmed failure in its role history, `spans`.
 
-    The trailing periods of unknown reachability are marked as unreachable or partitioned too, if they started no
-    earlier than the failure and within the last `_CONFIRMED_WITHIN_NS`. The oldest period in the history is never
-    changed.
+    Trailing periods of unknown reachability since the failure are marked as unreachable or partitioned too, if they
+    started within the backdating limit (`_CONFIRMED_WITHIN_NS`). The oldest period in the history is never changed.
     """
     if not member.is_lost or member.since_ns is None or not spans or spans[-1].reachability in LOST:
         return spans
@@ -113,7 +112,7 @@ def _begin_span(spans: Spans, span: RoleSpan) -> Spans:
 def member_since_ns(state: ClusterState, node: str) -> EpochNs:
     """Return the time at which `node` last joined the cluster, or 0 if it is not a member.
 
-    If the node joined before its retained history (`state.role_spans`) starts, the start of that history is returned.
+    If the node joined before its retained role history starts, the start of that history is returned.
     """
     latest = takewhile(lambda span: span.role is not None, reversed(state.role_spans.get(node, ())))
     return min((span.since_ns for span in latest), default=0)

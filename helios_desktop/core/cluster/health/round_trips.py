@@ -30,7 +30,7 @@ Shorter times can be normal between continents, so they count only if the link u
 MIN_DURATION_NS: Final = 5 * NS // 2
 """Time for which round trips must stay slow to be reported, which filters out isolated spikes.
 
-A link must also be free of failures for this long before its packet loss counts as over.
+A network link must also be free of failures for this long before its packet loss counts as over.
 """
 _HALF_OF_SAMPLES: Final = 50
 _MIN_SLOW: Final = 2  # a busy leader sends a hundred requests during a single stall
@@ -66,9 +66,9 @@ class Interval(NamedTuple):
 
     @property
     def delay_ns(self) -> int:
-        """Time that `typical_ms` takes to reflect a latency change.
+        """Delay before a latency change shows in the typical round-trip time.
 
-        `typical_ms` covers the last 100 requests, so it changes only after half of them have been replaced.
+        The statistic covers the last 100 requests, so it changes only after half of them have been replaced.
         """
         return min(_MAX_DELAY_NS, _HALF_OF_SAMPLES * (self.at_ns - self.since_ns) // max(1, self.answered))
 
@@ -137,7 +137,7 @@ def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
     The result is empty unless the streak has at least two intervals and lasts at least `MIN_DURATION_NS`.
 
     Args:
-        intervals: The intervals of one follower from `find_intervals`, oldest first.
+        intervals: One follower's request statistics per report interval, oldest first.
     """
     slow = list(takewhile(lambda interval: interval.is_slow, reversed(intervals)))[::-1]
     return slow if len(slow) >= _MIN_SLOW and slow[-1].at_ns - slow[0].since_ns >= MIN_DURATION_NS else ()
@@ -151,7 +151,7 @@ def is_fast(intervals: Sequence[Interval], below_ms: float) -> bool:
     traffic.
 
     Args:
-        intervals: One follower's intervals, from `find_intervals`.
+        intervals: One follower's request statistics per report interval, oldest first.
         below_ms: The round-trip threshold.
     """
     is_current = sum(interval.answered for interval in intervals) >= _HALF_OF_SAMPLES
@@ -166,7 +166,7 @@ def lossy_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
     failures for `MIN_DURATION_NS`.
 
     Args:
-        intervals: One follower's intervals, from `find_intervals`.
+        intervals: One follower's request statistics per report interval, oldest first.
     """
     failing = [interval for interval in intervals if interval.failed > 0]
     is_lossy = sum(interval.answered > 0 for interval in failing) >= _MIN_LOSSY

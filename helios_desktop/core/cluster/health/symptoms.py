@@ -94,11 +94,12 @@ def is_behind(evidence: Evidence, node: str) -> bool:
 def is_starved(evidence: Evidence, node: str) -> bool:
     """Return whether a member appears CPU-starved.
 
-    Both its status and its metrics must be delayed by at least `STARVED_MS`. A slow disk or an overload delays only one
+    Both its status and its metrics must be late, by at least `STARVED_MS`. A slow disk or an overload delays only one
     of the two.
 
-    Packet loss on the monitor's own network could also delay both, so the threshold is raised by `_RETRANSMISSION`
-    round trips. The round-trip time is measured to the fastest other member and capped at `MAX_GEOGRAPHIC_RTT_MS`.
+    Packet loss on the monitor's own network could also delay both, so the threshold is raised by a few round trips
+    (`_RETRANSMISSION`). The round-trip time is measured to the fastest other member and capped at
+    `MAX_GEOGRAPHIC_RTT_MS`.
     """
     delays_ms = _delays_ms(evidence, node)
     if delays_ms is None or min(delays_ms) < STARVED_MS or _was_late(evidence):
@@ -127,8 +128,8 @@ def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
 def recent_measurements(evidence: Evidence, node: str) -> list[Measurement]:
     """Return the member's recent metrics samples, oldest first, or an empty list if the latest is stale.
 
-    The list covers the last `REQUEST_TIMEOUT_NS + MEASUREMENT_VALID_NS` nanoseconds. This window grows proportionally
-    if polling has been slowed down.
+    The list covers etcd's request timeout plus one metrics polling interval, with a margin. This window grows
+    proportionally if polling has been slowed down.
     """
     since_ns = evidence.now_ns - evidence.scale_duration(REQUEST_TIMEOUT_NS + MEASUREMENT_VALID_NS)
     return [measurement for measurement in evidence.measurements(node) if measurement.at_ns >= since_ns]
@@ -137,8 +138,8 @@ def recent_measurements(evidence: Evidence, node: str) -> list[Measurement]:
 def has_slow_syncs(evidence: Evidence, node: str) -> bool:
     """Return whether the member is persistently slow to sync its log to disk.
 
-    The latest syncs must average at least `SLOW_SYNC_MS`. Their combined duration must also exceed `HICCUP_MS`, so that
-    a brief disk stall does not count.
+    The latest syncs must average at least `SLOW_SYNC_MS`. Their combined duration must also exceed a minimum
+    (`HICCUP_MS`), so that a brief disk stall does not count.
     """
     synced = (measurement for measurement in reversed(recent_measurements(evidence, node)) if measurement.syncs)
     slow = takewhile(lambda measurement: (measurement.sync_ms or 0) >= SLOW_SYNC_MS, synced)
@@ -159,11 +160,11 @@ def has_write_backlog(evidence: Evidence, node: str) -> bool:
 def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
     """Estimate the mean wait time in seconds for writes submitted to `nodes`, using Little's law.
 
-    The estimate is the mean number of pending writes in the last three measurements, divided by the apply rate.
+    The estimate is the mean number of pending writes in the last three metrics samples, divided by the apply rate.
 
     Return 0 if nothing is being applied, or if so few writes are pending that they may simply be in flight. To count as
-    waiting, the pending writes across `nodes` must total at least `MIN_WAITING` in each measurement. The median total
-    must also exceed one write per node.
+    waiting, the pending writes must total at least `MIN_WAITING` in each sample. The median total must also exceed one
+    write per node.
     """
     counts = [[measurement.pending for measurement in evidence.measurements(node)[-3:]] for node in nodes]
     complete = [member_counts for member_counts in counts if len(member_counts) == 3]
@@ -176,7 +177,7 @@ def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
 
 
 def slow_wait_s(evidence: Evidence) -> float:
-    """Return the mean wait time (see `waiting_s`), in seconds, at which writes start to count as slow.
+    """Return the mean wait time, in seconds, at which writes start to count as slow.
 
     The threshold is 0.5 s plus two baseline round trips between members. Even in a healthy cluster, a write sent to a
     follower takes those two round trips.
@@ -229,8 +230,8 @@ def stuck_since_ns(evidence: Evidence, node: str) -> int:
 def why_blocked(evidence: Evidence, node: str) -> str:
     """Return the reason why the member cannot apply writes, or "" if it does not appear blocked.
 
-    The reason is a phrase to append to the member's name, such as `has no leader`. `node` must be in
-    `evidence.observers`.
+    The reason is a phrase to append to the member's name, such as `has no leader`. `node` must be a member whose server
+    is monitored.
     """
     observer = evidence.observers[node]
     statuses = statuses_of(evidence, node)

@@ -59,9 +59,9 @@ def withdraw_unconfirmed_outages(
 def restore_withdrawn_outages(state: ClusterState) -> ClusterState:
     """Restore suspected write outages that were withdrawn for lack of evidence, if a node restart now supports them.
 
-    An outage in an open incident moves from `state.withdrawn_outages` back to `state.outages` if a node's process
-    started during the outage. The restart shows that the node itself was down, not just its gateway. It may be detected
-    late, because nodes can recover before their gateways do.
+    An outage in an open incident is restored if a node's process started during the outage. The restart shows that the
+    node itself was down, not just its gateway. It may be detected late, because nodes can recover before their gateways
+    do.
     """
     withdrawn = (outage for incident in state.open_incidents for outage in incident.withdrawn_outages)
     restored = [outage for outage in withdrawn if outage in state.withdrawn_outages and _has_restart(outage, state)]
@@ -93,8 +93,8 @@ def _has_same_leader(outage: Outage, evidence: Evidence, leadership: Leadership)
 def _has_committed_while_silent(outage: Outage, evidence: Evidence, verdict: WriteVerdict) -> bool:
     """Return whether the cluster has committed although the members blamed for the outage are still unresponsive.
 
-    Their silence is then no evidence of a lost quorum. The outage must have ended at least `_RETURN_NS` ago, so that
-    the monitor has had time to reconnect to any member that recovered.
+    Their silence is then no evidence of a lost quorum. The outage must have ended long enough ago (`_RETURN_NS`) for
+    the monitor to have reconnected to any member that recovered.
     """
     is_same_silence = 0 < verdict.silent_ns <= outage.lasted_until_ns
     has_committed = any(advance.at_ns > outage.lasted_until_ns for advance in evidence.state.writes.advances)
@@ -105,7 +105,7 @@ def _has_committed_while_silent(outage: Outage, evidence: Evidence, verdict: Wri
 def _have_all_kept_running(outage: Outage, evidence: Evidence) -> bool:
     """Return whether every monitored voter is known to have kept running through a suspected outage.
 
-    Always False unless the cluster was idle (`Certainty.SUSPECTED`).
+    Always False unless the cluster was idle, so that unresponsive members were the only evidence of the outage.
     """
     if outage.certainty is not Certainty.SUSPECTED:
         return False

@@ -21,7 +21,7 @@ period is long enough to tell an expired token from a failed server.
 
 
 def silent_servers(evidence: Evidence) -> dict[str, ObserverState]:
-    """Return the observers of members that are unresponsive while others are reporting, keyed by node ID.
+    """Return the server state of each member that is unresponsive while others are reporting, keyed by node ID.
 
     A server that has never responded cannot be matched to a member. Unmatched members therefore count as unresponsive
     if there are enough silent, unidentified servers to account for all of them. These members are all mapped to the

@@ -20,10 +20,10 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
 
     Args:
         history: The cluster's write history so far.
-        observer: The observer with its new status already applied.
+        observer: The state of the member's server, with the new status already applied.
 
     Returns:
-        An updated copy, or `history` itself if the status does not exceed `history.highest`.
+        An updated copy, or `history` itself if the status sets no new maximum.
     """
     latest = observer.report.status
     if latest is None:
@@ -60,10 +60,10 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
 
 
 def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None) -> WriteHistory:
-    """Record the time of the leader's last confirmed contact with a majority, as `led_ns` in the returned history.
+    """Return `history` updated with the time of the leader's last confirmed contact with a majority.
 
     Args:
-        history: The `ClusterState.writes` so far.
+        history: The cluster's write history so far.
         evidence: The members' current reports.
         leader: The leader's ID. If it is None or the leader has no current status, `history` is returned unchanged.
     """

@@ -1,8 +1,8 @@
 """Determine whether the cluster can process writes. Single source of truth for write availability.
 
-The `_VERDICTS` decision table is evaluated against `_WriteFacts`. Having a leader does not imply that writes work, and
-neither does an advancing etcd commit index, which also counts rejected entries. The evidence is `MemberStatus.progress`
-and each member's symptoms (see `symptoms.py`).
+The result comes from a decision table, `_VERDICTS`. Having a leader does not imply that writes work, and neither does
+an advancing etcd commit index, which also counts rejected entries. The evidence is each member's progress (its
+revision, if it reports one, or else its commit index) and symptoms (see `symptoms.py`).
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -46,7 +46,7 @@ class WriteVerdict(Struct, frozen=True, gc=False):
     """Result of the write availability evaluation.
 
     Attributes:
-        name: The name of the matching `_VERDICTS` row, such as "no_quorum".
+        name: The name of the matching decision table row, such as "no_quorum".
         writes: The write status.
         text: The user-facing message.
         blocked: Members that cannot apply writes, mapped to a reason such as `has no leader`.
@@ -169,7 +169,7 @@ class _WriteFacts:
         """Whether the cluster has a leader that cannot commit.
 
         True if the leader gets no responses, or if it commits none of its pending entries although a majority responds.
-        False while the cause could still be a slow disk (`is_too_early_to_tell`).
+        False while the cause could still be a slow disk.
         """
         evidence = self.evidence
         leader = self.leadership.leader or ""
@@ -195,7 +195,7 @@ class _WriteFacts:
         """Whether writes appear stopped in the part of the cluster that the monitor can see.
 
         True if every responding voter is blocked (unable to apply writes) and no write has been observed recently.
-        False while the cause could still be a slow disk (`is_too_early_to_tell`).
+        False while the cause could still be a slow disk.
         """
         is_quiet = self.quiet_ns > self.evidence.scale_duration(symptoms.STOPPED_NS) and not self.is_too_early_to_tell
         return is_quiet and not self.wrote_just_now and bool(self.responding) and self.responding <= self.blocked.keys()
@@ -451,9 +451,9 @@ class _WriteFacts:
     def wrote_as_usual(self) -> bool:
         """Whether writes are still arriving at the usual rate.
 
-        True if the time since the last write is at most three times the usual pause between writes. This limit is at
-        least `_MIN_IDLE_NS` (longer if polling has been slowed down), and is capped at `commits.MAX_GAP_NS`. The margin
-        keeps the status from flapping between working and idle when writes are infrequent.
+        True if the time since the last write is at most three times the usual pause between writes. The margin keeps
+        the status from flapping between working and idle when writes are infrequent. The limit has a minimum
+        (`_MIN_IDLE_NS`, longer if polling has been slowed down) and a maximum (`commits.MAX_GAP_NS`).
         """
         return self.quiet_ns <= min(
             max(3 * self.usual_pause_ns, self.evidence.scale_duration(_MIN_IDLE_NS)), commits.MAX_GAP_NS
@@ -463,8 +463,8 @@ class _WriteFacts:
     def paused_unmeasured(self) -> bool:
         """Whether a pause in writes could mean either a stall or idle clients, because metrics are missing.
 
-        True if regular writes stopped within the last `_SUSPICIOUS_NS`, and the servers support metrics, but no
-        participating member has current metrics to show whether writes are pending.
+        True if regular writes stopped recently (within `_SUSPICIOUS_NS`), and no participating member has current
+        metrics to show whether writes are pending. Always False for servers that do not support metrics.
         """
         evidence = self.evidence
         is_history_full = len(self.history.advances) == KEPT_ADVANCES

@@ -88,7 +88,8 @@ def _admit_changed(
 ) -> None:
     """Start tracking metrics whose value has just changed.
 
-    If space is needed, metrics that have never changed are evicted first, then metrics unchanged for `_IDLE_S`.
+    If space is needed, metrics that have never changed are evicted first, then metrics unchanged for the idle timeout
+    (`_IDLE_S`).
     """
     names = names_with_history(store)
     changed_names = [
@@ -133,7 +134,7 @@ def _sample(
 
 
 def _wanted_names(state: ClusterState, ranked_names: Sequence[str]) -> set[str]:
-    """Return the names of up to `history_limit` metrics to sample.
+    """Return the names of the metrics to sample, up to the limit on metrics with a history.
 
     `ranked_names` take priority. Any remaining capacity is filled with other metrics, in the order the servers sent
     them.

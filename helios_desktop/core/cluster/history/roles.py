@@ -1,6 +1,6 @@
 """Derive role and leadership intervals from the cluster state.
 
-The state records a `RoleSpan` at each change; this module converts spans into intervals with a start and an end.
+The state records only when each role began; this module converts those records into intervals with a start and an end.
 Periods in which neither a leader nor the absence of one is confirmed are marked as unknown.
 """
 
@@ -26,7 +26,7 @@ class RoleInterval(Struct, frozen=True, gc=False):
         role: The node's Raft role.
         term: The node's own term, or None if unknown.
         until_ns: The end time, or the current time if ongoing.
-        reachability: The node's `MemberHealth.reachability` during the period.
+        reachability: The node's reachability from its peers during the period.
     """
 
     role: Role
@@ -62,7 +62,7 @@ def role_intervals(spans: Spans, now_ns: EpochNs) -> tuple[RoleInterval, ...]:
     """Return a node's role intervals, oldest first, excluding periods in which it was not a member.
 
     Args:
-        spans: The node's entry in `ClusterState.role_spans`.
+        spans: The node's recorded role changes, oldest first.
         now_ns: The end of the last interval.
     """
     ends_ns = [*(span.since_ns for span in spans[1:]), now_ns]
@@ -146,8 +146,8 @@ def _uncertain_ends(
 ) -> Iterator[LeadershipInterval]:
     """Yield the periods after leaderless outages in which the leader is unknown.
 
-    The old leader's span ends only when the monitor detects the loss, so it can extend past the confirmed part of the
-    outage. That extra time must not be attributed to the old leader.
+    The old leader's recorded tenure ends only when the monitor detects the loss, so it can extend past the confirmed
+    part of the outage. That extra time must not be attributed to the old leader.
     """
     for interval in leaderless:
         old = _interval_at(with_leader, interval.until_ns)
@@ -159,7 +159,7 @@ def _uncertain_ends(
 def kept_since_ns(state: ClusterState) -> EpochNs | None:
     """Return the time before which the leadership history may be incomplete, or None if nothing was evicted.
 
-    The state keeps only the latest `MAX_SPANS` entries in each of `leaderships`, `blind_spans` and `outages`.
+    The state keeps only the latest leader tenures, outages and periods without data (`MAX_SPANS` of each).
     """
     starts_ns = [spans[0].since_ns for spans in (state.leaderships, state.blind_spans) if len(spans) >= MAX_SPANS]
     if len(state.outages) >= MAX_SPANS:

@@ -80,7 +80,7 @@ def _add_reported(
     observer: ObserverState,
     observation: Observation,
 ) -> None:
-    """Record samples for the changed parts of an observer's report."""
+    """Record samples for a server's newly reported metrics, latency or status."""
     last_latency = None if old_observer is None else old_observer.report.latency
     last_status = None if old_observer is None else old_observer.report.status
     latency = observer.report.latency
@@ -141,8 +141,8 @@ def _add_latency(
 def _sample_ranges(store: SeriesStore, before: ClusterState, after: ClusterState, observation: Observation) -> None:
     """Record min/avg/max latency for RPC types that have no percentiles.
 
-    Only the server selected by `_find_range_reporter` is sampled. When the selection changes, the previous server's
-    series are ended.
+    Only one server is sampled, preferably the leader. When another takes its place, the previous server's series are
+    ended.
     """
     old_observer = before.observers.get(observation.observer)
     observer = after.observers.get(observation.observer)
@@ -200,7 +200,7 @@ def _add_lags(store: SeriesStore, before: ClusterState, after: ClusterState) -> 
 
 
 def _add_measured(store: SeriesStore, state: ClusterState, observer: ObserverState, at_ns: int) -> None:
-    """Record a server's current value for each graph in `GRAPHS`, whatever its role.
+    """Record a server's current value for each graph that a rule declares, whatever the server's role.
 
     If the server is the leader, also record its round-trip time to each peer.
     """
@@ -245,7 +245,8 @@ def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverSt
 def _slow_valid_s(interval_ns: int) -> float | None:
     """Return how many seconds a sample stays valid if its server reports only every `interval_ns`.
 
-    Return None if `interval_ns` is at most twice `STATUS_PERIOD_NS`, because the default validity is then long enough.
+    Return None if `interval_ns` is at most twice the standard status period, because the default validity is then long
+    enough.
     """
     return valid_for_s(interval_ns) if interval_ns > 2 * STATUS_PERIOD_NS else None
 
@@ -354,7 +355,7 @@ def _find_fallback_observer(state: ClusterState) -> ObserverState | None:
 
 
 def _follower_key_observer(state: ClusterState, observer: ObserverState) -> str | None:
-    """Return the `SeriesKey.observer` under which to store a follower's samples, or None to skip them.
+    """Return the server name under which to store a follower's samples, or None to skip them.
 
     The samples are skipped while the leader is reporting. They are also skipped if the follower is stopped or has not
     reported a role.

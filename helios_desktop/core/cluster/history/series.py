@@ -82,13 +82,13 @@ class SeriesKey(Struct, frozen=True, order=True):
             - "lag": replication lag in entries.
             - "term": the highest known term.
             - "gauge", "counter": custom metrics as reported. Counters are plotted as rates.
-            - "mean": a histogram's `Metric.mean`.
+            - "mean": a histogram's mean.
             - "measured": a rule-defined graph.
-            - "rpc_range": `RANGE_STATS` in milliseconds, from a server without percentiles. If the server's "avg" is
-              cumulative, an extra "interval mean" series holds the mean between consecutive messages.
+            - "rpc_range": min/avg/max latency in milliseconds, from a server without percentiles. If the server's "avg"
+              is cumulative, an extra "interval mean" series holds the mean between consecutive messages.
             - "sender": marks the periods in which node `name` supplies the "rpc_range" series.
             - "delay": the estimated transit delay of custom metrics messages, in seconds.
-        name: The RPC type (such as `append_entries`), peer ID, metric name or `Graph.key`, or "".
+        name: The RPC type (such as `append_entries`), peer ID, metric name or graph key, or "".
         stat: The statistic, such as "p99", or "value" if there is only one.
         observer: The reporting server, or "" for whichever node was leader at the time.
         rpc: The RPC type of a "peer" series. "" means AppendEntries, and `ALL_RPCS` means that the server only reports
@@ -124,7 +124,7 @@ class SeriesLike(Protocol):
 
     @property
     def values(self) -> Array:
-        """The values at `times_s`."""
+        """The sample values, oldest first."""
 
     @property
     def breaks_s(self) -> Array:
@@ -148,9 +148,9 @@ class SeriesTail(Struct, frozen=True, gc=False, omit_defaults=True):
         breaks_s: The times of the samples that come after a gap.
         period_s: The typical sampling interval. Used with `origin` to decide whether the next sample starts a new
             segment.
-        origin: The `origin` that was passed to `Series.append` with the last sample.
-        ends_s: Expiry times, as in `SeriesLike.ends_s`. If a later tail repeats a sample, its expiry time takes
-            precedence.
+        origin: A label for the last sample's reporter.
+        ends_s: The times at which values expire, keyed by sample time. If a later tail repeats a sample, its expiry
+            time takes precedence.
     """
 
     times: bytes
@@ -221,7 +221,8 @@ def concatenate_tails(
         limit: The number of most recent samples to keep, or 0 for all.
 
     Returns:
-        The times in seconds since the Unix epoch, the values, and the `breaks_s` and `ends_s` of these samples.
+        The sample times, the values, the times of samples that follow a gap, and the expiry times keyed by sample time.
+        All times are in seconds since the Unix epoch.
 
     Raises:
         ValueError: There is no sample, or a value or a time is invalid.
@@ -261,9 +262,9 @@ class Series:
 
     def __init__(self) -> None:
         self.version = 0
-        """Counter that is incremented for each new sample and each change to `ends_s`."""
+        """Counter that is incremented for each new sample and each change to an expiry time."""
         self.ends_s: dict[float, float] = {}
-        """Expiry time of each segment's last sample. See `SeriesLike.ends_s`."""
+        """Expiry time of the last sample in each gap-free segment, keyed by sample time."""
         self.last_s = -math.inf
         """Time of the latest sample, or negative infinity if the series is empty."""
         self.origin = ""
@@ -289,7 +290,7 @@ class Series:
 
     @property
     def values(self) -> Array:
-        """A copy of the values at `times_s`."""
+        """A copy of the sample values, oldest first."""
         return np.array(self._values)
 
     @property
@@ -409,7 +410,7 @@ class Series:
             self.version += 1
 
     def resume(self) -> None:
-        """Undo `end`, for a value that turns out to be still current."""
+        """Cancel the last value's expiry, because the value turned out to be still current."""
         if not self.is_lasting:
             self.ends_s[self.last_s] = math.inf
             self.version += 1

@@ -103,7 +103,7 @@ class SeriesStore:
         *,
         valid_s: float | None = None,
     ) -> None:
-        """Add a sample, unless its topic is turned off.
+        """Add a sample, unless the subscription to its kind of data is turned off.
 
         Args:
             key: The series, which is created if capacity allows.
@@ -112,7 +112,8 @@ class SeriesStore:
             observer: The server that reported the value, or None for a cluster-wide value.
             at_ns: The message's arrival time.
             source: An optional label for the value's origin. Changing it starts a new segment.
-            valid_s: As for `Series.append`.
+            valid_s: The value's validity period, which may be infinite. With None, it expires after three missed
+                samples.
         """
         off_ns = last_off_ns(state, TOPICS.get(key.kind))
         if off_ns == math.inf:
@@ -160,7 +161,7 @@ def _has_gap(state: ClusterState, observer: ObserverState | None, series: Series
 
 
 def origin_of(observer: ObserverState) -> str:
-    """Return a label that identifies the source of a server's samples, for use as `Series.origin`.
+    """Return a label that identifies the source of a server's samples.
 
     Behind a load balancer, the label includes the node ID, so that samples from different nodes are not joined into one
     line.
@@ -235,9 +236,9 @@ def split_samples(samples: bytes, at_ns: EpochNs, known: bytes = b"") -> tuple[b
 
 
 def longest_samples(samples: bytes, others: bytes) -> bytes:
-    """Merge two results of `new_samples` that end at the same time, keeping the longer series for each key.
+    """Merge two sets of encoded samples that end at the same time, keeping the longer series for each key.
 
-    On a tie, `samples` takes precedence.
+    Both come from `new_samples`. On a tie, `samples` takes precedence.
 
     Raises:
         SamplesError: The bytes cannot be decoded.
@@ -286,7 +287,7 @@ def restore_series(samples: Iterable[bytes]) -> SeriesStore:
     """Rebuild a series store from the samples of consecutive checkpoints.
 
     Args:
-        samples: The `new_samples` of each checkpoint, oldest first.
+        samples: The encoded samples of each checkpoint, from `new_samples`, oldest first.
 
     Raises:
         SamplesError: The bytes cannot be decoded, or the samples are invalid.

@@ -17,7 +17,7 @@ _STEPS: Final = 10_000
 def catch_up_s(lag: SeriesLike, at_s: float) -> float | None:
     """Estimate the number of seconds until a member catches up.
 
-    The estimate extrapolates the lag's trend during the `TREND_S` seconds before `at_s`.
+    The estimate extrapolates the lag's trend over a short window (`TREND_S`) that ends at `at_s`.
 
     Args:
         lag: A member's lag in entries.

@@ -53,10 +53,9 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
 
 
 def _affected_nodes(incident: Incident, fault: Fault) -> list[str]:
-    """Return the members whose faults in the incident are similar to `fault`.
+    """Return the members with a fault of the same cause and status (ongoing or ended) as `fault`.
 
-    `Incident.alike` defines similarity. `fault.node` is listed first, because the advice shows the timestamps of
-    `fault` next to the first member's name.
+    `fault.node` is listed first, because the advice shows the timestamps of `fault` next to the first member's name.
     """
     return sorted(nodes_of(incident.alike(fault)), key=lambda node: node != fault.node)
 

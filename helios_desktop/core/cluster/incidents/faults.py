@@ -24,16 +24,17 @@ JOIN_NS: Final = 3 * NS
 FOR_S: Final = 2.9
 """Minimum duration of a problem before it raises an alert.
 
-The value is three ticks, minus a margin for jitter. A normal etcd election is shorter, so it raises no alert.
+The value is three one-second evaluation ticks, minus a margin for jitter. A normal etcd election is shorter, so it
+raises no alert.
 """
 _FLICKER_S: Final = 1.5
 """Duration below which a cause counts as transient. Transient causes are dropped if there is a significant one."""
 _MEANINGFUL_S: Final = 10
 _MEANINGFUL_SHARE: Final = 0.2
-"""Threshold for ignoring a briefly diagnosed cause that overlaps a much longer cause on the same member.
+"""Fraction of a cause's duration below which an overlapping cause on the same member is ignored as noise.
 
-A cause is ignored if its duration is below this fraction of the longest overlapping cause's duration, unless it lasts
-at least `_MEANINGFUL_S` or has `is_essential` set.
+A cause is never ignored if it is proven, is ongoing, or is long in its own right (`_MEANINGFUL_S`). It is also kept if
+it takes its member out of the cluster for long enough to raise an alert (`FOR_S`).
 """
 _AFTERMATH_NS: Final = 15 * NS
 """Maximum time by which an effect, such as stopped writes, may outlast its cause.
@@ -44,9 +45,9 @@ _ENDINGS: Final = (EndReason.EXPIRED, EndReason.REMOVED, EndReason.RESTARTED, En
 
 
 def runs(spans: Iterable[FindingSpan]) -> list[list[FindingSpan]]:
-    """Group spans (periods during which a problem was reported) into separate occurrences, ordered by start time.
+    """Group the periods in which a problem was reported into separate occurrences, ordered by start time.
 
-    A new group starts after each gap longer than `JOIN_NS`.
+    A gap longer than the merge threshold (`JOIN_NS`) starts a new occurrence.
     """
     groups: list[list[FindingSpan]] = []
     end_ns = 0
@@ -75,7 +76,7 @@ def covered_ns(periods: Iterable[RangeNs]) -> int:
 class _Candidate:
     """One occurrence of a problem, which may turn out to be a fault, a symptom of another fault, or noise.
 
-    It consists of consecutive spans (periods during which the problem was reported) with the same cause and member.
+    It consists of consecutive periods in which the same cause was reported for the same member.
     """
 
     def __init__(self, spans: Sequence[FindingSpan]) -> None:
@@ -103,16 +104,16 @@ class _Candidate:
 
 
 _candidate: Final = lru_cache(maxsize=2 * MAX_SPANS)(_Candidate)
-"""Cached `_Candidate` constructor. Only the last few spans of a long incident change between ticks."""
+"""Cached `_Candidate` constructor. In a long incident, only the latest problems change between evaluations."""
 
 
 def find_faults(spans: Sequence[FindingSpan]) -> tuple[Fault, ...]:
     """Reduce the problems reported during an incident to faults, each a root cause together with its symptoms.
 
-    A symptom (`Scope.EFFECT`), such as stopped writes, becomes a separate fault only if no cause explains it.
+    A symptom, such as stopped writes, becomes a separate fault only if no cause explains it.
 
     Args:
-        spans: The periods during which each problem was reported. At least one, and all with a cause in `RULES`.
+        spans: The periods during which each problem was reported. Must be non-empty and come from known rules.
 
     Returns:
         At least one fault, ordered by start time.
@@ -153,7 +154,7 @@ def with_observed_faults(incident: Incident) -> Incident:
 
 
 def is_pattern(problem: Fault | FindingSpan) -> bool:
-    """Return whether a fault or span describes a recurring pattern, such as a crash loop.
+    """Return whether a problem is a recurring pattern, such as a crash loop.
 
     Return False if its rule is unknown.
     """
@@ -255,10 +256,10 @@ def _fault(root: _Candidate, symptoms: Iterable[_Candidate], past_losses: Iterab
 
 
 def _last_span(root: _Candidate, spans: Sequence[FindingSpan]) -> FindingSpan:
-    """Return the span (a period during which a problem was reported) that best shows when a fault ended.
+    """Return the reported period that best shows when a fault ended.
 
-    This is normally the span that ends last. A span derived from the member's uptime is preferred, because it shows
-    when the member came back rather than when the monitor reconnected.
+    This is normally the period that ends last. One derived from the member's uptime is preferred, because it shows when
+    the member came back rather than when the monitor reconnected.
     """
     last = max(spans, key=lambda span: span.until_ns)
     after_ns = max(last.until_ns - STABLE_NS, *(span.since_ns for span in spans))

@@ -20,7 +20,7 @@ MAX_MESSAGE_LENGTH: Final = 16_000
 
 
 def with_clues(incident: Incident, tick: TickFindings) -> Incident:
-    """Return the incident with this tick's evidence for its ongoing faults added to `clues`."""
+    """Return the incident with the latest evidence for its ongoing faults added."""
     open_keys = {span.key for span in incident.spans if span.is_open}
     clues: list[Clue] = []
     for span, finding in tick.findings:
@@ -31,10 +31,12 @@ def with_clues(incident: Incident, tick: TickFindings) -> Incident:
 
 
 def with_writes(incident: Incident, tick: TickFindings) -> Incident:
-    """Return the incident with its impact on writes (`saw_outage`, `wrote`, `slow_s` and `unknown_s`) updated.
+    """Return the incident with its impact on writes updated.
 
-    Call this exactly once per tick, because each call counts as one second. An incident whose faults and outages have
-    all ended is returned unchanged.
+    This tracks whether writes ever stopped or succeeded, and for how many seconds they were slow or unknown.
+
+    Call this exactly once per evaluation tick, because each call counts as one second. An incident whose faults and
+    outages have all ended is returned unchanged.
     """
     if incident.over_ns is not None:
         return incident
@@ -54,10 +56,9 @@ def with_writes(incident: Incident, tick: TickFindings) -> Incident:
 
 
 def with_leader(incident: Incident, tick: TickFindings) -> Incident:
-    """Return the incident with its impact on quorum and leadership updated for this tick.
+    """Return the incident with its impact on quorum and leadership updated.
 
-    `votes` keeps the minimum number of available voters during the incident, `new_leader` records a leader change, and
-    elections are added to the incident's evidence (`clues`).
+    This tracks the lowest number of available voters and any leader change, and records elections as evidence.
     """
     context = tick.context
     evidence = tick.context.evidence
@@ -75,8 +76,8 @@ def with_leader(incident: Incident, tick: TickFindings) -> Incident:
 def _add_clues(incident: Incident, new_clues: Iterable[Clue]) -> Incident:
     """Add clues (pieces of evidence) to an incident, up to the size limits.
 
-    Only the clue with the highest priority (`value`) is kept for each kind and member. It inherits the timestamp of the
-    clue it replaces.
+    Only the clue with the highest priority is kept for each kind and member. It inherits the timestamp of the clue it
+    replaces.
     """
     clues = {(clue.kind, clue.node): clue for clue in incident.clues}
     counts = Counter(clue.cause for clue in incident.clues)

@@ -97,12 +97,12 @@ def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False)
 
 
 def episode_rows(row: IncidentRow) -> list[IncidentRow]:
-    """Split an incident's row into one row per episode (see `episodes_of`).
+    """Split an incident's row into one row per episode. Episodes are separated by brief recoveries (`episodes_of`).
 
     Used by flat lists, in which a row cannot be expanded to show its episodes.
 
     Returns:
-        The rows, oldest first. The result is `[row]` if there is only one episode or a cause is missing from `RULES`.
+        The rows, oldest first. The result is `[row]` if there is only one episode or a fault's rule is unknown.
     """
     incident = row.incident
     if any(fault.cause not in RULES for fault in incident.faults):
@@ -139,7 +139,7 @@ def _other_effect(incident: Incident) -> str:
 
 
 def can_affect_writes(incident: Incident) -> bool:
-    """Return whether the incident includes a kind of fault that can affect writes (a rule with `Scope.CAUSE`)."""
+    """Return whether the incident includes a kind of fault that can affect writes."""
     return any(fault.cause in RULES and RULES[fault.cause].scope is Scope.CAUSE for fault in incident.faults)
 
 
@@ -163,8 +163,8 @@ def incident_rows(events: Iterable[Event], later: Iterable[IncidentRow] = ()) ->
 
     Args:
         events: Events of any type, oldest first. The last event of each incident is used.
-        later: Newer rows from `final_rows` or `open_rows`. They override the last event unless the incident was already
-            resolved.
+        later: Newer rows for incidents that are open, or were open when monitoring stopped. They override the last
+            event unless the incident was already resolved.
     """
     latest = {event.body.key: (event.body, event.at_ns) for event in events if isinstance(event.body, Incident)}
     resolved_keys = {key for key, (incident, _at_ns) in latest.items() if incident.until_ns is not None}

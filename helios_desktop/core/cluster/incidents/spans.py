@@ -20,10 +20,10 @@ from helios_protocol.timestamps import NS, EpochNs
 WHOLE_CLUSTER: Final = ""
 """Value of `node` for problems that are not attributed to a specific member."""
 _MAX_TICK_NS: Final = 5 * NS
-"""Maximum time that one tick can add to a problem's observed duration (`FindingSpan.held_s`).
+"""Maximum time that one evaluation tick can add to a problem's observed duration.
 
-When ticks are delayed, a problem might be seen on only two of them. The limit is above the alert threshold
-(`faults.FOR_S`), so such a problem still raises an alert.
+When ticks are delayed, a problem might be seen on only two of them. The limit is above the minimum duration for an
+alert (`faults.FOR_S`), so such a problem still raises one.
 """
 _UNSEEN_NS: Final = 15 * NS
 """Time without data after which a fault's end time counts as unknown: three gateway status periods."""
@@ -40,11 +40,11 @@ _SEVERITIES: Final = {Health.CRITICAL: Severity.CRITICAL, Health.DEGRADED: Sever
 
 
 class TickFindings:
-    """The problems that the diagnosis rules found on one tick, as spans (periods that later ticks can extend).
+    """The problems found by one evaluation of the diagnosis rules, as time spans that later evaluations can extend.
 
     Args:
         context: The context passed to the rules.
-        findings: The results of `Rule.find`, in rule order.
+        findings: The rules' findings, in rule order.
 
     Attributes:
         spans: A new span for each finding and member, by `FindingSpan.key`. Causes come before effects.
@@ -111,7 +111,7 @@ class TickFindings:
         return replace(span, is_end_seen=is_end_seen, ending=self._ending(span))
 
     def recent_spans(self) -> tuple[FindingSpan, ...]:
-        """Return the recently reported problems, including this tick's, for `ClusterState.recent_findings`.
+        """Return the recently reported problems, including those just found.
 
         Only the latest occurrences are kept for each rule and member. Problems last reported more than 10 minutes ago
         are dropped.
@@ -178,10 +178,10 @@ class TickFindings:
         return None
 
     def _is_replaced(self, span: FindingSpan) -> bool:
-        """Return whether a diagnosis made on this tick supersedes the earlier diagnosis in `span`.
+        """Return whether a new diagnosis supersedes the earlier diagnosis in `span`.
 
-        The new diagnosis must concern the same member and come from the same rule. A root cause (`Scope.CAUSE`) is also
-        superseded by any diagnosis in which that member is not participating in the cluster.
+        The new diagnosis must concern the same member and come from the same rule. A root cause is also superseded by
+        any diagnosis in which that member is not participating in the cluster.
         """
         is_cause = RULES[span.cause].scope is Scope.CAUSE
         member_spans = (other for other in self.spans.values() if other.node == span.node)

@@ -26,7 +26,7 @@ def title_of(faults: Sequence[Fault]) -> Title:
     If there are too many faults to name, the least important ones are only counted.
 
     Args:
-        faults: At least one fault, oldest first, all with a cause in `RULES`.
+        faults: At least one fault, oldest first, all from known diagnosis rules.
     """
     ended_faults = [fault for fault in faults if fault.until_ns is not None]
     ongoing_faults = [fault for fault in faults if fault.until_ns is None]
@@ -45,7 +45,7 @@ def title_of(faults: Sequence[Fault]) -> Title:
 def _recurrence_key(fault: Fault) -> tuple[str, str]:
     """Return the key that groups recurrences of a fault: its cause and node.
 
-    The node is "" for faults that disrupt running members (`Rule.disturbs`), because such faults move between members.
+    The node is "" for faults that disrupt running members, because such faults move between members.
     """
     return fault.cause, "" if RULES[fault.cause].disturbs else fault.node
 
@@ -54,7 +54,7 @@ def parts_of(faults: Sequence[Fault]) -> list[Part]:
     """Group the faults that an incident's title can describe in a single phrase.
 
     Args:
-        faults: Oldest first, all with a cause in `RULES`.
+        faults: Oldest first, all from known diagnosis rules.
 
     Returns:
         The groups, oldest first. Each contains same-cause faults that started together or form a rolling restart. A
@@ -114,7 +114,10 @@ def _is_rolling_restart(part: Part) -> bool:
 
 
 def _join_parts(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool = False) -> str:
-    """Build a title with one phrase for each of the most important fault groups. The flags are passed to `phrase`."""
+    """Build a title with one phrase for each of the most important fault groups.
+
+    `is_present` puts ongoing faults in the present tense, and `is_timed` adds the duration of those that have ended.
+    """
 
     def is_present_part(part: Part) -> bool:
         return is_present and part[0].until_ns is None
@@ -155,7 +158,7 @@ def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_l
     """Format same-cause faults using their rule's template, without a trailing full stop.
 
     Args:
-        part: At least one fault, oldest first, as from `parts_of`.
+        part: At least one fault, oldest first.
         is_present: Use the present tense if any fault is ongoing.
         is_timed: Include the duration if the faults are over.
         is_leader: Add "the leader" after the member's name.
@@ -195,7 +198,7 @@ def duration_of(part: Part) -> str:
     Return "" if any fault is ongoing, or if the duration is unknown or under 1 s.
 
     Args:
-        part: At least one fault, oldest first, as from `parts_of`.
+        part: At least one fault, oldest first, all with the same cause.
     """
     ends_ns = [fault.until_ns for fault in part if fault.until_ns is not None]
     if len(ends_ns) < len(part) or max(ends_ns) - part[0].since_ns < NS:

@@ -183,8 +183,8 @@ def _subscribe(traffic: Traffic, wanted_topics: frozenset[Topic], now_ns: int) -
 def close_connection(observer: ObserverState) -> ObserverState:
     """Return a monitored server's state after its connection has closed. Performs no I/O.
 
-    Its data is marked as stale and its subscriptions as unconfirmed, and `opened_ns`, `is_catching_up`, `rtt_ns` and
-    `raft_disabled` are cleared. The last reported values, the message counts and the connection's phase are kept.
+    Its data is marked as stale and its subscriptions as unconfirmed. Per-connection details, such as the round-trip
+    time, are cleared. The last reported values, the message counts and the connection's phase are kept.
     """
     topics = {topic: replace(old, is_confirmed=False) for topic, old in observer.traffic.topics.items()}
     return replace(
@@ -197,7 +197,7 @@ def close_connection(observer: ObserverState) -> ObserverState:
 
 
 def apply_tick(observer: ObserverState, now_ns: EpochNs) -> ObserverState:
-    """Update a server's message rates, unsubscribe confirmations and staleness. Call this once per tick.
+    """Update a server's message rates, unsubscribe confirmations and staleness. Call this once per evaluation tick.
 
     Args:
         observer: The monitored server's state. The same object is returned if nothing changed.
@@ -289,7 +289,7 @@ def slow_link_event(observer: ObserverState, node: str, observation: Observation
 
 
 def add_gap(gaps: Gaps, gap: Gap) -> Gaps:
-    """Return `gaps` with `gap` appended, keeping at most `MAX_SPANS` entries.
+    """Return `gaps` with `gap` appended, staying within the size limit (`MAX_SPANS` entries).
 
     If space is needed, the oldest closed gap is evicted. If all gaps are open, the oldest open gap is evicted.
     """
@@ -302,13 +302,13 @@ def add_gap(gaps: Gaps, gap: Gap) -> Gaps:
 def end_gap(
     gaps: Gaps, now_ns: EpochNs, observer: str, cause: str, topic: Topic | None = None, *, lost: int | None = None
 ) -> tuple[Gaps, Gap | None]:
-    """End the ongoing gap (a period of missing data) with this observer, cause and topic.
+    """End the ongoing gap (a period of missing data) with this server, cause and topic.
 
     Args:
         gaps: All gaps, oldest first.
         now_ns: The gap's end time.
-        observer: The observer's name, or "" for a cluster-wide gap.
-        cause: The `Gap.cause`, such as "disconnected".
+        observer: The server's name, or "" for a cluster-wide gap.
+        cause: The reason for the gap, such as "disconnected".
         topic: The gap's topic. None matches only a gap without a topic.
         lost: The number of missing messages, if known. 0 if the gateway resent all of them after a reconnect.
 
@@ -372,13 +372,13 @@ def gaps_after(
 
     Args:
         state: The state with the existing gaps.
-        before: The observer before the observation.
-        after: The observer after the observation.
+        before: The server's state before the observation.
+        after: The server's state after the observation.
         parsed: The parse result, which indicates lost messages or a resumed stream.
         observation: The current observation, used for its timestamp.
 
     Returns:
-        The new `ClusterState.gaps`, and the gaps that the observation has ended.
+        The cluster's updated gaps, and the gaps that the observation has ended.
     """
     if state.is_removed(after):
         return state.gaps, []

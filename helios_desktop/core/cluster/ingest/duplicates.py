@@ -1,7 +1,7 @@
 """Deduplicate changes that are reported twice: in a pushed notification and in a periodic status.
 
 The second report is merged into the first event instead of creating a new one. The merged event replaces the original
-in the event log and the journal, and refers to it through `Event.completes`.
+in the event log and the journal, and keeps a reference to it (`Event.completes`).
 """
 
 from typing import Final
@@ -58,8 +58,8 @@ def merge_duplicate(state: ClusterState, pushed: Event) -> Event:
     """Merge an event that a server pushed with an earlier report of the same change, so the change is listed once.
 
     Returns:
-        The merged event, which keeps the earlier event's time and refers to it in `completes`. If there is no match in
-        `state.pending_events` within `SAME_CHANGE_WITHIN_NS`, `pushed` is returned unchanged.
+        The merged event, which replaces the earlier event and keeps its time. If there is no match within the
+        deduplication window (`SAME_CHANGE_WITHIN_NS`), `pushed` is returned unchanged.
     """
     key = _key(pushed) if state.pending_events else None
     pending = None if key is None else state.pending_events.get(key)
@@ -86,16 +86,16 @@ def merge_duplicate(state: ClusterState, pushed: Event) -> Event:
 def complete_pushes(state: ClusterState, after: ObserverState, observation: Observation) -> tuple[Event, ...]:
     """Use a new status to fill in missing fields of events that a gateway pushed shortly before.
 
-    The fields are the term of a role change and the address of an added member. Events that are older than
-    `SAME_CHANGE_WITHIN_NS` are skipped.
+    The fields are the term of a role change and the address of an added member. Events that are older than the
+    deduplication window (`SAME_CHANGE_WITHIN_NS`) are skipped.
 
     Args:
-        state: The state whose `pending_events` are checked. It is not changed.
+        state: The state that holds the incomplete events. It is not changed.
         after: The gateway's state after the status was applied.
         observation: The status message, which is added to each event's evidence.
 
     Returns:
-        Completed copies of the events. The `completes` of each copy is the original event, which it replaces.
+        Completed copies of the events, each marked as replacing its original.
     """
     if after.report.status is None or after.node is None:
         return ()
@@ -128,7 +128,7 @@ def complete_pushes(state: ClusterState, after: ObserverState, observation: Obse
 
 
 def remember_events(state: ClusterState, events: list[Event], missing: str) -> ClusterState:
-    """Remember events in `pending_events`, so that a later report of the same change can be merged into them.
+    """Remember events in the state, so that a later report of the same change can be merged into them.
 
     An event is tracked if a second report might follow. This applies to changes that the monitor inferred, pushed
     changes with a missing field, and all membership changes. The oldest entries are evicted when the size limits are
@@ -137,7 +137,7 @@ def remember_events(state: ClusterState, events: list[Event], missing: str) -> C
     Args:
         state: The state after an observation. It is not modified; the updated state is returned.
         events: All events of that observation.
-        missing: The field missing from the pushed event, as returned by `fill_push`, or "".
+        missing: The field missing from the pushed event ("term" or "address"), or "".
     """
     pending_events: dict[PendingKey, PendingEvent] | None = None  # copy on write
     for event in events:
@@ -176,7 +176,7 @@ def _key(event: Event) -> PendingKey | None:
 
 
 def _is_same_change(earlier: Event, event: Event) -> bool:
-    """Return whether two similar events (with equal `_key`) report one change rather than two separate changes."""
+    """Return whether two events with the same deduplication key report one change rather than two separate changes."""
     old = earlier.body
     new = event.body
     if earlier.is_derived is event.is_derived:

@@ -19,7 +19,7 @@ from helios_protocol.messages import CustomMetrics, Metric, StateChange
 from helios_protocol.topics import Topic
 
 SUSPENDED_AFTER_NS: Final = 10_000_000_000
-"""Gap between ticks that indicates that the machine slept or the process was frozen.
+"""Gap between timer ticks that indicates that the machine slept or the process was frozen.
 
 Ticks normally arrive every second, and high load alone does not delay them this long.
 """
@@ -29,11 +29,11 @@ def inferred(event_type: str, node: str, body: Fact, observation: Observation, b
     """Create an event for a change that no server announced, but that happened between two observations.
 
     Args:
-        event_type: The `Event.type`, such as "leader_change".
+        event_type: The event's type, such as "leader_change".
         node: The affected member, or "".
         body: The event's payload.
-        observation: The observation that shows the new state. It provides the event's time and observer.
-        before: The last observation that showed the old state, or None to leave `Event.after_ns` unknown.
+        observation: The observation that shows the new state. It provides the event's time and reporting server.
+        before: The last observation that showed the old state, or None if unknown.
     """
     if before is None or before is observation:
         evidence = [observation]
@@ -66,8 +66,9 @@ def monitor_suspended(state: ClusterState, observation: Observation) -> Event | 
     """Return a `monitor_suspended` event if the machine slept or the process was frozen, otherwise None.
 
     Args:
-        state: The state whose `last_tick` is still the previous tick.
-        observation: The new tick. An event is created if it is at least `SUSPENDED_AFTER_NS` after the previous tick.
+        state: The state in which the new timer tick is not yet recorded.
+        observation: The new tick. An event is created if the gap since the previous tick reaches the suspension
+            threshold (`SUSPENDED_AFTER_NS`).
     """
     last_tick = state.last_tick
     if last_tick is None or observation.received_ns - last_tick.received_ns < SUSPENDED_AFTER_NS:
@@ -77,7 +78,7 @@ def monitor_suspended(state: ClusterState, observation: Observation) -> Event | 
 
 
 def clock_changed(observation: Observation) -> Event | None:
-    """Return a `clock_changed` event if the tick records a jump in the local clock, otherwise None."""
+    """Return a `clock_changed` event if a timer tick records a jump in the local clock, otherwise None."""
     try:
         change = clock_change(observation)
     except MsgspecError:
@@ -88,13 +89,16 @@ def clock_changed(observation: Observation) -> Event | None:
 
 
 def status_timeout(observer: ObserverState, observation: Observation) -> Event | None:
-    """Return a `status_timeout` event for a server that has stopped sending statuses, as of the tick `observation`.
+    """Return a `status_timeout` event for a server that has stopped sending statuses.
 
-    This function does not check whether the timeout was already reported.
+    `observation` is the current timer tick. This function does not check whether the timeout was already reported.
 
     Returns:
-        The event, or None if the server's data is not stale or its node is unknown. Also None if no status is expected
-        because the node is reported as stopped, or the Status topic is off or was only just turned on.
+        The event, or None if any of these applies:
+
+        - The server's data is not stale.
+        - Its node is unknown or reported as stopped.
+        - The Status topic is off or was only just turned on.
     """
     now_ns = observation.received_ns
     subscription = observer.traffic.topics[Topic.STATUS]
@@ -118,13 +122,13 @@ def from_report(
 ) -> list[Event]:
     """Infer events, such as a role change or restart, by comparing a server's old and new reports about its node.
 
-    Only reports from the same observer (monitored server) are compared, since two nodes may share an ID. A change that
-    another observer of the node has already reported is skipped.
+    Only reports from the same server are compared, since two nodes may share an ID. A change that another server has
+    already reported for the node is skipped.
 
     Args:
-        state: The cluster's state, in which other observers of the same node are looked up.
-        before: The observer with the old report.
-        after: The observer with the new report.
+        state: The cluster's state, in which other servers reporting on the same node are looked up.
+        before: The server's state with the old report.
+        after: The server's state with the new report.
         observation: The observation that changed the report.
         is_push: Whether the observation is a pushed event. If so, no role, snapshot or metric change is inferred.
     """

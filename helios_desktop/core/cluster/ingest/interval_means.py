@@ -19,8 +19,8 @@ _REQUIRED_FITS: Final = 3
 _MISMATCH_PENALTY: Final = -720
 """Penalty that suspends interval means for about an hour after an update that cannot be cumulative.
 
-Statistics over a sliding window often look cumulative for a while. The `IntervalMean.fits` counter is therefore reset
-to this value, and has to climb back to `_REQUIRED_FITS`, by one for each update that looks cumulative.
+Statistics over a sliding window often look cumulative for a while. The count of cumulative-looking updates therefore
+restarts from this value instead of from zero.
 """
 _MAX_DIGITS: Final = 12
 _MAX_ERROR: Final = 0.1

@@ -28,7 +28,8 @@ _MIN_VALUES: Final = 3
 _HELD_NS: Final = 15 * NS
 """Time without a new sample after which a single sample is accepted as the usual latency (the baseline).
 
-A baseline normally needs `_MIN_VALUES` samples, but a server that only reports changes may never send that many.
+A baseline normally needs several samples (`_MIN_VALUES`), but a server that only reports changes may never send that
+many.
 """
 _ABSENT_NS: Final = 30 * NS
 """Time after which a spike ends if its peer or RPC type is missing from later messages."""
@@ -41,7 +42,7 @@ During a longer gap between samples, the server might have been offline or a fol
 all of that time.
 """
 _MAX_LEVELS: Final = 32
-"""Maximum number of latency baselines (`latency_levels`) per server, one for each peer or RPC type.
+"""Maximum number of latency baselines per server, one for each peer or RPC type.
 
 The limit is needed because an untrusted server could send any number of peers or RPC types.
 """
@@ -62,8 +63,7 @@ def track_spikes(observer: ObserverState, observation: Observation) -> tuple[Obs
         observation: The message.
 
     Returns:
-        The server's state with updated baselines (`latency_levels`), and an event for each spike that started, peaked
-        or ended.
+        The server's state with updated baselines, and an event for each spike that started, peaked or ended.
     """
     latency = observer.report.latency
     if latency is None or observer.connection.is_catching_up:
@@ -127,8 +127,8 @@ def _averages(observer: ObserverState) -> Iterator[_Measurement]:
 def end_unreported_spikes(observer: ObserverState, tick: Observation) -> tuple[ObserverState, list[Event]]:
     """End the ongoing spikes whose latency a server no longer reports.
 
-    A spike ends if the Latency topic is off, the server's latency data is stale, or its messages have had no usable
-    sample for the spike's peer or RPC type for more than `_ABSENT_NS`.
+    A spike ends if the Latency topic is off or the server's latency data is stale. It also ends if the server's
+    messages have had no usable sample for the spike's peer or RPC type for too long (`_ABSENT_NS`).
 
     Returns:
         The server's updated state (the same object if nothing changed) and one event per ended spike.
@@ -197,7 +197,7 @@ def _intervals_until(level: LatencyBaseline, now_ns: int) -> tuple[int, ...]:
 def _median_over_time(level: LatencyBaseline, intervals_ns: tuple[int, ...]) -> float:
     """Return the usual latency in milliseconds: the median of the baseline samples, weighted by the time each covers.
 
-    `intervals_ns` comes from `_intervals_until`.
+    `intervals_ns` contains the interval before each sample, followed by the time since the last one.
     """
     # An interval mean covers the time before its message, whereas a reported average applies until the next message.
     durations_ns = intervals_ns[:-1] if level.has_totals else intervals_ns[1:]

@@ -25,11 +25,11 @@ T = TypeVar("T")
 def sanitize_result(before: MemberReport, parsed: ParseResult[Any]) -> ParseResult[Any]:
     """Sanitize the names in a parse result, and truncate its custom metrics to `MAX_METRICS_BYTES`.
 
-    `safe_name` is applied to member IDs and addresses, the cluster ID, the version, and alarm and RPC types, to remove
-    line breaks and escape sequences. The largest metrics are dropped first.
+    Unprintable characters are escaped, and long names are truncated (see `safe_name`). This applies to member IDs and
+    addresses, the cluster ID, the version, and alarm and RPC types. The largest metrics are dropped first.
 
     Args:
-        before: The observer's previous report.
+        before: The server's previous report.
         parsed: The new parse result. If it has too many members or alarms, it is marked as malformed and its report is
             replaced with `before`.
     """

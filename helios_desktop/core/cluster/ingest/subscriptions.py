@@ -31,7 +31,7 @@ def health_without_status(state: ClusterState) -> ClusterHealth | None:
     """Return the placeholder health to show while the Status topic is off, or None if health can be evaluated.
 
     The other messages are not enough to evaluate health. After the topic is turned on again, the health stays unknown
-    until the connected servers have sent a status or `STALE_AFTER_NS` has elapsed.
+    until the connected servers have sent a status or the staleness timeout (`STALE_AFTER_NS`) has elapsed.
     """
     if not state.off_spans:
         return None
@@ -80,7 +80,7 @@ def after_subscribe(
     Subscriptions are cluster-wide, so the change is recorded when the first gateway is sent the request.
 
     Args:
-        state: The state with the existing `off_spans`.
+        state: The state before the request.
         topics: The complete set of requested topics.
         observation: The request.
 

@@ -41,15 +41,12 @@ class Adviser:
         """Return the documentation URL for an advice step, or "" if there is none (the default).
 
         Args:
-            _link: The `Step.link`: a `Procedure`, or a URL from a plugin's rule.
+            _link: A maintenance `Procedure`, or a URL from a plugin's rule.
         """
         return ""
 
     def blind_spot(self, evidence: Evidence, /) -> str:
-        """Return a user-facing note on what the monitor cannot observe in this cluster, or "" if nothing is missing.
-
-        The note is stored in `ClusterHealth.blind_spot`.
-        """
+        """Return a user-facing note on what the monitor cannot observe in this cluster, or "" if nothing is missing."""
         if evidence.has_peer_reports:
             return ""
         named = {observer.node for observer in evidence.state.observers.values()}
@@ -82,5 +79,5 @@ ADVISERS: Final[dict[str, Adviser]] = {}
 
 
 def adviser_of(observers: Iterable[ObserverState]) -> Adviser:
-    """Return the adviser of the first observer whose source is in `ADVISERS`, or a default `Adviser`."""
+    """Return the adviser of the first server whose type has one registered, or a default `Adviser`."""
     return next((ADVISERS[observer.source] for observer in observers if observer.source in ADVISERS), Adviser())

@@ -42,7 +42,7 @@ _COMMON_RULES: Final = tuple(RULES.values())
 
 
 def rules_for(source: str) -> Sequence[Rule]:
-    """Return the rules that apply to a cluster type, given as `ClusterState.source`.
+    """Return the rules that apply to the cluster type named by `source`.
 
     Plugin rules are included only if a plugin has registered an `Adviser` for that type. Other types, such as Helios,
     get only the built-in rules.

@@ -24,7 +24,7 @@ def host_of(state: ClusterState, node: str) -> str:
 
 
 def address_arguments(state: ClusterState, node: str) -> dict[str, str]:
-    """Return the placeholder values for `fill`, from the address of `node` in the cluster's member list.
+    """Return the placeholder values for a command template, from the address of `node` in the cluster's member list.
 
     Returns:
         A dict with the key "host". If the port is known, it also has "port" and "endpoint" (`host:port`). The dict is
@@ -39,7 +39,7 @@ def address_arguments(state: ClusterState, node: str) -> dict[str, str]:
 
 
 def fill(template: str, arguments: Mapping[str, str]) -> str:
-    """Fill in a `Step.command` template and strip its `ON_HOST` prefix. Return "" if a value is missing.
+    """Fill in a command template and strip any ssh prefix (`ON_HOST`). Return "" if a value is missing.
 
     Args:
         template: The command with placeholders such as `{host}`.

@@ -13,7 +13,7 @@ from helios_desktop.core.model.incident import FindingSpan
 from helios_protocol.timestamps import NS, EpochNs
 
 KEEP_FIRING_NS: Final = 8 * NS
-"""Default time for which `RuleContext.recent` remembers a finding, like Prometheus' `keep_firing_for`.
+"""Default time for which a finding still counts as recent, like Prometheus' `keep_firing_for`.
 
 etcd is measured every 2 s, so a finding is remembered for four measurements.
 """
@@ -55,7 +55,7 @@ class RuleContext:
         return self.state.outages[-1].began_ns.latest if self.state.outages else None
 
     def recent(self, node: str = "", cause: str = "", within_ns: int = KEEP_FIRING_NS) -> FindingSpan | None:
-        """Return a matching finding from an earlier tick, or None.
+        """Return a matching finding from an earlier evaluation, or None.
 
         Rules use this for hysteresis: a rule that fired recently applies a lower threshold, so that it does not flap.
         Findings about faults that were already over when detected are ignored.
@@ -72,8 +72,8 @@ class RuleContext:
         return None
 
     def during_loss(self, node: str, cause: str) -> FindingSpan | None:
-        """Return a finding that the rule `cause` produced during the current loss of `node`, or None.
+        """Return a finding that the rule `cause` has produced for `node` since that member was lost, or None.
 
-        `node` must be a key of `members`. The loss starts at `MemberHealth.since_ns`.
+        `node` must be a current member's ID.
         """
         return self.recent(node, cause, self.now_ns - (self.members[node].since_ns or self.now_ns))

@@ -17,10 +17,10 @@ VARIANTS: Final = {
 
 
 def local_clues(context: RuleContext, cause: str, text: str) -> tuple[Clue, ...]:
-    """Return a clue for `Finding.clues` noting that membership changes are not replicated.
+    """Return evidence to attach to a finding, noting that membership changes are not replicated.
 
-    An incident with this clue shows the Go-server-specific text in `VARIANTS` instead of the rule's default text. The
-    result is empty if the server does replicate membership changes.
+    An incident with this evidence shows text specific to the Go server instead of the rule's default text. The result
+    is empty if the server does replicate membership changes.
 
     Args:
         context: The rule context.

@@ -41,8 +41,8 @@ def changes(context: RuleContext, kind: str, within_ns: int, node: str = "") -> 
 def is_unstarted(context: RuleContext, node: str) -> bool:
     """Return whether a member has yet to start for the first time.
 
-    This is true if the cluster lists it as unstarted, or if it has not responded since it was added. `node` is a key of
-    `ClusterState.members`.
+    This is true if the cluster lists it as unstarted, or if it has not responded since it was added. `node` is the
+    member's ID.
     """
     if node not in context.members:
         return False
@@ -58,7 +58,7 @@ def is_unstarted(context: RuleContext, node: str) -> bool:
 
 
 def lost_members(context: RuleContext, reachability: Reachability = Reachability.UNREACHABLE) -> Iterator[MemberHealth]:
-    """Yield the members with this reachability, except members that have never run (`is_unstarted`).
+    """Yield the members with this reachability, except members that have never started.
 
     Nothing is yielded while two nodes claim the same ID.
     """
@@ -137,7 +137,7 @@ def retrospective_findings(context: RuleContext, cause: str) -> Iterator[Finding
 def _retrospective_cause(absence: FindingSpan, observer: ObserverState, others: Sequence[FindingSpan]) -> str:
     """Return why a member was lost while its process kept running: "frozen" or "partitioned".
 
-    Return "" if the cause is unknown, or if the member's other finding spans (`others`) already explain the loss.
+    Return "" if the cause is unknown, or if the member's other findings (`others`) already explain the loss.
     """
     if any(span.is_past for span in others):
         return ""

@@ -41,7 +41,8 @@ class Scope(Enum):
     Attributes:
         CAUSE: A fault that disrupts the cluster. A member has one cause at a time: the rule with the lowest rank.
         EFFECT: A symptom that is not attributed to a member. Only reported if no cause explains it.
-        CONDITION: An independent problem. It gets its own incident unless `Rule.disturbs` is set.
+        CONDITION: An independent problem. It gets its own incident unless its rule is marked as disrupting writes
+            (`Rule.disturbs`).
     """
 
     CAUSE = auto()
@@ -50,7 +51,7 @@ class Scope(Enum):
 
 
 class ToolQuery(StrEnum):
-    """A `Step.command` placeholder for a query using the cluster's own CLI tool.
+    """A placeholder in a troubleshooting step for a query using the cluster's own CLI tool.
 
     The cluster's `Adviser` replaces the placeholder with the command, if there is one.
     """
@@ -60,7 +61,10 @@ class ToolQuery(StrEnum):
 
 
 class Procedure(StrEnum):
-    """A maintenance procedure for `Step.link`. The cluster's `Adviser` maps it to a documentation URL, if any."""
+    """A maintenance procedure that a troubleshooting step can link to.
+
+    The cluster's `Adviser` maps it to a documentation URL, if any.
+    """
 
     BACK_UP = auto()
     CHANGE_MEMBERS = auto()
@@ -72,7 +76,7 @@ class Step(NamedTuple):
     """A troubleshooting step. It must be safe to follow even if the diagnosis is wrong.
 
     The text may contain `{nodes}`, `{node}`, `{host}`, `{peers}`, `{at}`, `{pl}` for a plural suffix, and `{ends}` for
-    the two sides of the member's links.
+    the two sides of the member's network links.
 
     Attributes:
         what: The instruction.
@@ -90,7 +94,7 @@ class Step(NamedTuple):
 
 
 class Variant(NamedTuple):
-    """Overrides for a rule's explanation and advice, selected by an incident's clues. Empty fields are ignored.
+    """Overrides for a rule's explanation and advice, selected by an incident's evidence. Empty fields are ignored.
 
     Attributes:
         why: The explanation of the fault, without a full stop.
@@ -137,12 +141,13 @@ def is_participating(context: RuleContext, node: str) -> bool:
 
 
 def has_recovered(context: RuleContext, node: str) -> bool:
-    """Return whether there is evidence that a lost member has returned. Suitable for `Rule.can_see`.
+    """Return whether there is evidence that a lost member has returned.
 
     It is not enough that the member is no longer marked as lost. Either it must be reachable or reporting again, or the
-    cluster must have committed a write that needed one of the missing members (`is_any_back`).
+    cluster must have committed a write that needed one of the missing members.
 
-    `node` must be a key of `context.members`.
+    `node` must be a key of `context.members`. Pass this as `Rule.can_see` to keep a fault open until the member
+    returns.
     """
     if context.members[node].is_lost:
         return False
@@ -156,19 +161,24 @@ def _is_seen(context: RuleContext, node: str) -> bool:
 
 
 def is_measured(context: RuleContext, node: str) -> bool:
-    """Return whether a member is `Reachability.REACHABLE` and has a current `Measurement`. Suitable for `Rule.can_see`.
+    """Return whether a member is reachable and has current metrics.
 
-    A measurement expires after `MEASUREMENT_VALID_NS` (longer if polling is slowed down), or as soon as the server
-    refuses connections. `node` must be a key of `context.members`.
+    Metrics expire after their validity period (`MEASUREMENT_VALID_NS`, longer if polling is slowed down), or as soon as
+    the server refuses connections.
+
+    `node` must be a key of `context.members`. Pass this as `Rule.can_see` to keep a fault open while metrics are
+    missing.
     """
     return is_participating(context, node) and bool(context.evidence.measurements(node))
 
 
 def has_round_trips(context: RuleContext, node: str) -> bool:
-    """Return whether a member is `Reachability.REACHABLE` and the leader has request statistics for its link.
+    """Return whether a member is reachable and the leader has statistics on its requests to that member.
 
-    The statistics must cover at least two reporting intervals. If `node` is the leader, its link to any follower is
-    enough. `node` must be a key of `context.members`. Suitable for `Rule.can_see`.
+    The statistics must cover at least two reporting intervals. If `node` is the leader, any follower's are enough.
+
+    `node` must be a key of `context.members`. Pass this as `Rule.can_see` to keep a fault open while statistics are
+    missing.
     """
     leader = context.leadership.leader
     links = find_intervals(context.evidence, leader, context.members)
@@ -200,7 +210,8 @@ class Rule:
         has_end: False for instantaneous faults, such as a leader change.
         advice: The steps to take while the fault is ongoing.
         review: The steps to take after the fault has ended, or None to reuse `advice`.
-        variants: Alternative texts for special cases. A clue of kind `<rule name>:<key>` activates the entry `<key>`.
+        variants: Alternative texts for special cases. A clue (a piece of evidence) of kind `<rule name>:<key>`
+            activates the entry `<key>`.
         topic: Conditions with the same topic share an incident. By default, each has its own.
         explains: The rules whose findings are treated as symptoms of this fault if they affect the same member at the
             same time. Must not form a cycle.
@@ -272,8 +283,8 @@ class Rule:
     def incident_topic(self) -> str:
         """The key that groups findings into incidents: findings with the same key share an incident.
 
-        The key is normally `HEALTH`. A `Scope.CONDITION` rule that does not set `disturbs` gets a separate incident.
-        Its key is `topic`, falling back to `name`.
+        Most rules share one key (`HEALTH`). An independent condition gets a separate incident, keyed by the rule's
+        topic or else its name, unless it is marked as disrupting writes (`disturbs`).
         """
         if self.scope is Scope.CONDITION and not self.disturbs:
             return self.topic or self.name
@@ -281,12 +292,12 @@ class Rule:
 
     @property
     def has_duration(self) -> bool:
-        """Whether the `resolved` template contains `{duration}`."""
+        """Whether the message for a resolved incident includes the fault's duration."""
         return "{duration}" in self.resolved
 
     @property
     def graph_keys(self) -> list[str]:
-        """The keys of `graphs`, in the same order."""
+        """The keys of the graphs relevant to this rule, ordered from cause to effect."""
         return [graph.key if isinstance(graph, Graph) else graph for graph in self.graphs]
 
     def is_visible(self, context: RuleContext, node: str) -> bool:
@@ -294,12 +305,12 @@ class Rule:
 
         Args:
             context: The rule context. Without any valid report, the result is False.
-            node: The member, for `can_see`. For "" (the cluster) or a former member, any valid report is enough.
+            node: The member to check. For "" (the cluster) or a former member, any valid report is enough.
         """
         return bool(context.evidence.valid_observers) and (node not in context.members or self.can_see(context, node))
 
     def variant(self, clues: Sequence[Clue], nodes: Sequence[str]) -> Variant:
-        """Return the alternative explanation and advice that match an incident's clues, or an empty `Variant`.
+        """Return the alternative explanation and advice that match an incident's evidence, or an empty `Variant`.
 
         Args:
             clues: The incident's clues. A clue of kind `<rule name>:<key>` matches `variants[key]`, and the last match
@@ -315,11 +326,11 @@ class Rule:
         return Variant()
 
     def find(self, context: RuleContext, explained: AbstractSet[str] = frozenset()) -> list[Finding]:
-        """Evaluate the rule and return its findings, with `cause` and `clues` set. `merge` adds the headlines.
+        """Evaluate the rule and return its findings, with the rule's name and evidence attached but no headlines yet.
 
         Args:
             context: The rule context.
-            explained: The members for which a better cause was found. A rule with `Scope.CAUSE` drops its DEGRADED
+            explained: The members for which a better cause was found. A root-cause rule drops its DEGRADED
                 findings that only affect such members.
         """
         findings = []
@@ -331,9 +342,9 @@ class Rule:
         return findings
 
     def merge(self, findings: Iterable[Finding]) -> list[Finding]:
-        """Merge this rule's findings that have the same `level` and `is_probable`, and add their headlines.
+        """Merge this rule's findings that have the same health level and certainty, and add their headlines.
 
-        A merged finding has the members, texts and clues of all its parts, and their earliest `since_ns`.
+        A merged finding has the members, texts and evidence of all its parts, and their earliest start time.
         """
         merged: dict[tuple[object, ...], Finding] = {}
         for finding in findings:
@@ -370,13 +381,13 @@ class Rule:
     def phrase(
         self, nodes: Sequence[str], detail: str, *, is_probable: bool, is_over: bool, duration: str, is_leader: bool
     ) -> str:
-        """Return `active` or `resolved` with its placeholders filled in.
+        """Format the rule's message for an ongoing or resolved fault.
 
         Args:
             nodes: The IDs of the affected members, or empty for the whole cluster.
             detail: The measurement for `{detail}`; "" also removes a trailing ` ({detail})`.
             is_probable: Fill in `{probably}`.
-            is_over: Use `resolved` instead of `active`.
+            is_over: Use the template for a resolved fault.
             duration: A suffix with a leading space, such as " for 20 s", or "".
             is_leader: Add "the leader" after the names. Set it only if `nodes` is just the leader.
         """

@@ -7,7 +7,7 @@ from helios_desktop.core.model.member_report import MemberReport, MemberStatus
 
 
 def trailing_run(report: MemberReport, value: Callable[[MemberStatus], object]) -> list[MemberStatus]:
-    """Return the trailing run of `report.statuses` for which `value` gives the same result, oldest first.
+    """Return a member's latest consecutive statuses for which `value` gives the same result, oldest first.
 
     The latest status is included, so the list is only empty if there is no status.
     """

@@ -206,9 +206,9 @@ def _typical_ms(stats: Stats) -> float:
 
     The estimate is normally the median, or the mean if no median is reported.
 
-    Requests that hung during an outage complete up to a minute after the peer recovers, and can distort both values.
-    The minimum is therefore used if p90 reaches `_HUNG_MS`. Without a p90, the maximum is tested. A minimum below
-    `_LATE_MS` is treated as unknown.
+    Requests that hung during an outage complete up to a minute after the peer recovers, and can distort both values. If
+    p90 (or the maximum, without a p90) indicates hung requests (`_HUNG_MS`), the minimum is used instead. If that
+    minimum does not count as slow (`_LATE_MS`), the response time is unknown.
     """
     slow_request_ms = stats.max_value_ms if stats.p90_value_ms is None else stats.p90_value_ms
     if slow_request_ms >= _HUNG_MS:
@@ -270,7 +270,7 @@ def apply_metrics(report: MemberReport, metrics: CustomMetrics, observation: Obs
 
 
 def apply_means(report: MemberReport, metrics: dict[str, Metric]) -> MemberReport:
-    """Return a copy of the report with `means` computed from `metrics`.
+    """Return a copy of the report with the mean of each histogram or summary metric.
 
     If no metric has a mean, the report is returned unchanged. Call this before `apply_metrics`, which overwrites the
     previous values needed to compute the means.

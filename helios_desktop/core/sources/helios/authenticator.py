@@ -195,7 +195,7 @@ class Authenticator:
     def on_token(self, answer: LoginResponse, now_ns: EpochNs) -> None:
         """Complete the current request, store its token, and remember the login path that worked.
 
-        Check `is_current` first.
+        The caller must first check that the response belongs to the in-flight request (`is_current`).
         """
         request = self._request
         self._request = None

@@ -178,7 +178,7 @@ class GatewayClient:
             raise CallError(Failure(Cause.INTERCEPTED, self._http.describe_page(status_text(response.status), body)))
 
     async def refresh(self, refresh_token: str) -> LoginResponse:
-        """Exchange an earlier `LoginResponse.refresh_token` for a new access token. Raises `CallError`."""
+        """Exchange a refresh token for a new access token. Raises `CallError` on failure."""
         self.redactor.remember(refresh_token)
         return await self._fetch_token(REFRESH_PATH, encode(RefreshRequest(refresh_token)))
 

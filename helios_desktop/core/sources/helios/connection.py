@@ -55,7 +55,7 @@ from helios_protocol.topics import Topic
 STABLE_S: Final = 30.0
 """Time that a connection must last to count as stable.
 
-Losing a working connection normally resets the backoff. After a failure listed in `_COSTLY`, such as an oversized
+Losing a working connection normally resets the backoff. After a failure that is costly to repeat, such as an oversized
 message, the backoff keeps growing unless the connection lasted this long.
 """
 SOCKET_RETRY_S: Final = 60.0
@@ -184,7 +184,7 @@ class Connection:
     def accept_bytes(self, size: int, now_ns: int) -> bool:
         """Record that `size` bytes arrived on the WebSocket.
 
-        Returns True if the link is slow and the caller must call `step`, which reports the problem.
+        Returns True if the connection has become slow. The caller must then call `step` to report the problem.
         """
         if self._socket is None:
             return False
@@ -203,7 +203,10 @@ class Connection:
 
     @property
     def deadline_ns(self) -> EpochNs | None:
-        """Time at which to call `step` with `Wake`, or None if no timer is running. May change after each step."""
+        """Time at which the next timer expires, or None if no timer is running.
+
+        Call `step` with a `Wake` input at that time. The deadline may change after each step.
+        """
         deadlines: list[int] = []
         if self.phase is Phase.BACKOFF:
             deadlines.append(self._backoff.retry_ns)

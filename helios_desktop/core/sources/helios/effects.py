@@ -88,7 +88,7 @@ class Poll:
 
 @dataclass(frozen=True, slots=True)
 class Wake:
-    """Input: `Connection.deadline_ns` has passed."""
+    """Input: the connection's next timer (`Connection.deadline_ns`) has expired."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,7 +112,7 @@ class ReadEnded:
     """Input: a REST request completed or failed.
 
     Attributes:
-        number: The request's `StartRead.number`.
+        number: The ID that the request was started with.
         status: The HTTP status, or None if there was no response.
         failure: The error, or None if the request succeeded.
     """
@@ -141,10 +141,10 @@ class FirstFrame:
 
 @dataclass(frozen=True, slots=True)
 class SocketClosed:
-    """Input: a WebSocket closed or failed to open. Sent exactly once per `OpenSocket`.
+    """Input: a WebSocket closed or failed to open. Sent exactly once per attempt to open a socket.
 
     Attributes:
-        epoch: The socket's `OpenSocket.epoch`.
+        epoch: The socket's ID.
         failure: The close reason or connection error.
         last: The position of the last accepted message, or None if there was none or it had no sequence number.
     """
@@ -223,7 +223,7 @@ class StartRead:
 
     @property
     def source(self) -> str:
-        """The response's `Observation.source`, which identifies the requested resource or histogram."""
+        """The source label recorded with the response, which identifies the requested resource or histogram."""
         return HISTOGRAM_SOURCE + quote(self.histogram, safe="") if self.histogram else self.call.source
 
 

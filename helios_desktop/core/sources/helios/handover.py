@@ -73,7 +73,7 @@ class Handover:
         return is_answer or ahead_ns >= NS or now_ns > self._until_ns
 
     def add_new(self, text: str, now_ns: EpochNs) -> None:
-        """Buffer the JSON `text` of a message from the new socket until `switch`."""
+        """Buffer a JSON message from the new socket until that socket takes over."""
         message = self._read(text)
         if not self._waiting:
             # The gateway's initial state message may be older than everything the old socket has delivered since.
@@ -90,7 +90,7 @@ class Handover:
         return [text for message, text in waiting if message.kind is not Pong and self._take(message)]
 
     def is_new(self, text: str, now_ns: EpochNs) -> bool:
-        """Return whether to forward a message received on the new socket after `switch`.
+        """Return whether to forward a message received on the new socket after the switchover.
 
         Call this once per message. Duplicate and stale messages are only filtered for `RECEIVE_TIMEOUT_S` after the
         switch.

@@ -86,12 +86,12 @@ class PartialDecoder:
         self.unread: list[str] = []
 
     def read(self, value: object, kind: type[T], path: str = "data") -> T:
-        """Decode as much of a value as possible, and add the paths of invalid optional fields to `unread`.
+        """Decode as much of a value as possible, and record the paths of invalid optional fields.
 
         Args:
             value: Parsed JSON.
             kind: The msgspec type to convert to.
-            path: Location of `value` in its message, for errors and `unread`.
+            path: Location of `value` in its message, for reporting errors and skipped fields.
 
         Raises:
             UnreadableError: A required field is missing or invalid.
@@ -103,7 +103,7 @@ class PartialDecoder:
             return read
 
     def note(self, path: str) -> None:
-        """Record the path of an invalid field, such as "data.peers", unless `unread` is full."""
+        """Record the path of an invalid field, such as "data.peers", unless too many are already recorded."""
         if len(self.unread) < MAX_SKIPPED_FIELDS:
             self.unread.append(path)
 
@@ -349,10 +349,10 @@ def snapshot_of(data: Any, decoder: PartialDecoder) -> Snapshot:
 
 
 def custom_metrics_of(data: Any, decoder: PartialDecoder) -> CustomMetrics:
-    """Decode custom metrics, sent either as a `MetricsTable` or as a plain map from name to metric.
+    """Decode custom metrics, sent either in a wrapper object or as a plain map from name to metric.
 
     Null or an empty map decodes to an empty update. If a plain map contains a null metric or a gauge without a finite
-    value, that metric is listed in `CustomMetrics.removed`.
+    value, that metric is reported as removed.
 
     Args:
         data: The body as parsed JSON.
@@ -489,7 +489,7 @@ def _by_id(peers: Any) -> Any:
 
 
 def _is_table(value: Mapping[str, Any]) -> bool:
-    """Return whether `value` is a `MetricsTable` object rather than a flat map of metrics by name.
+    """Return whether `value` is a wrapper object (`MetricsTable`) rather than a flat map of metrics by name.
 
     The value types are checked too, because a flat map may contain a metric named "metrics" or "total_metrics".
     """
@@ -501,7 +501,7 @@ def _is_table(value: Mapping[str, Any]) -> bool:
 
 
 def _table(value: Any) -> Any:
-    """Normalize custom metrics to the `MetricsTable` format, filling in `total_metrics` if it is missing."""
+    """Normalize custom metrics to an object with the metrics and their total, counting them if the total is missing."""
     if not isinstance(value, dict):
         return value
     if not _is_table(value):
@@ -512,7 +512,7 @@ def _table(value: Any) -> Any:
 
 
 def _with_uptime_ms(value: Any) -> Any:
-    """Derive a missing `current_uptime_ms` from `current_uptime_str`."""
+    """Fill in a missing uptime in milliseconds by parsing the message's uptime string."""
     if not isinstance(value, dict) or _is_number(value.get("current_uptime_ms")):
         return value
     text = value.get("current_uptime_str")
@@ -521,7 +521,7 @@ def _with_uptime_ms(value: Any) -> Any:
 
 
 def _with_has_snapshot(value: Any) -> Any:
-    """Derive a missing `has_snapshot` from the snapshot index."""
+    """Infer whether the node has a snapshot from its snapshot index, if the message does not say."""
     if not isinstance(value, dict) or isinstance(value.get("has_snapshot"), bool):
         return value
     index = value.get("latest_snapshot_index")

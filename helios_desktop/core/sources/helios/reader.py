@@ -90,7 +90,7 @@ class ReaderState(Struct, frozen=True, gc=False):
     """Parser state carried between messages from one gateway.
 
     Attributes:
-        is_live: Whether the connection is in phase `LIVE`.
+        is_live: Whether the connection is receiving data over a WebSocket.
         status: The latest status as received, or None before the first.
         status_timestamp: Gateway timestamp of the latest timestamped status, or "".
         has_ended: Whether the process that sent `status` has exited.
@@ -148,7 +148,7 @@ def read(
     Args:
         memory: Parser state from the previous call for this gateway, initially `ReaderState()`.
         report: The node's current report.
-        observation: A frame, REST response, sent message or connection change. Never a tick.
+        observation: A frame, REST response, sent message or connection change. Never an evaluation tick.
         others: Parser states of the cluster's other Helios gateways.
     """
     if observation.kind is Kind.FRAME:
@@ -270,7 +270,7 @@ def _capabilities(memory: ReaderState) -> Capabilities | None:
 
 
 def _with_leader_reporting(memory: ReaderState, body: Body, others: Sequence[ReaderState]) -> ReaderState:
-    """Return the state with `is_unled` updated. That flag says whether a missing leader ID means no leader.
+    """Determine whether a missing leader ID means that the node has no leader, and return the updated state.
 
     On some servers, followers never report their leader (wire.md §4). A missing ID is therefore only trusted once some
     follower has reported a leader. Until then, a node counts as leaderless only if it sends an explicitly empty ID and
@@ -412,8 +412,8 @@ def _uptime_ns(status: Status | None) -> int | None:
 def _apply_pong(memory: ReaderState, now_ns: int, timestamp: str) -> tuple[ReaderState, int | None]:
     """Update the round-trip time and clock offset estimates from a pong.
 
-    On a slow link, several pings may be in flight and some may go unanswered. The pong is matched to the last ping sent
-    before the gateway created the pong, or to the oldest pending ping if there is no such ping.
+    On a slow connection, several pings may be in flight and some may go unanswered. The pong is matched to the last
+    ping sent before the gateway created the pong, or to the oldest pending ping if there is no such ping.
 
     Returns:
         The new state, and the part of the clock offset (gateway minus local, in nanoseconds) that network delay cannot
@@ -449,7 +449,7 @@ def _apply_pong(memory: ReaderState, now_ns: int, timestamp: str) -> tuple[Reade
 def _earliest_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
     """Return the earliest local time at which a message may have been created.
 
-    On a slow link, this can be several seconds before the message arrived.
+    On a slow connection, this can be several seconds before the message arrived.
     """
     if sent_ns is None or memory.clock_offset_ns is None:
         earliest_ns = now_ns - memory.rtt_ns

@@ -36,7 +36,7 @@ def token_expiry_s(token: str) -> float | None:
 
 
 HISTOGRAM_SOURCE: Final = f"{RestCall.METRICS.source}?name="
-"""Prefix of `Observation.source` for responses that contain a single metric.
+"""Prefix of the source label recorded with responses that contain a single metric.
 
 The Go gateway only reports a histogram's values if the metric is requested by name.
 """

@@ -190,7 +190,7 @@ async def _close(ws: aiohttp.ClientWebSocketResponse) -> None:
 
 @dataclass(frozen=True, slots=True)
 class _RunResources:
-    """Resources that exist only while `run` is active."""
+    """Task group and HTTP client that exist only while the session is running."""
 
     group: asyncio.TaskGroup
     gateway: GatewayClient
@@ -303,12 +303,12 @@ class HeliosSession:
     def skip_backoff(self) -> None:
         """Connect now instead of waiting for the next retry.
 
-        Call this only in `Phase.BACKOFF`. In other phases it could retry a login that the gateway has rejected.
+        Call this only during a retry backoff. At other times it could retry a login that the gateway has rejected.
         """
         self.reconnect_now()
 
     def disconnect(self) -> None:
-        """Disconnect, and stay offline until `reconnect_now`."""
+        """Disconnect, and stay offline until `reconnect_now` is called."""
         self._add_input(Disconnect())
 
     def stop(self) -> None:
@@ -617,8 +617,8 @@ class HeliosSession:
     async def _shutdown(self, gateway: GatewayClient) -> None:
         """Close the socket.
 
-        If the socket has received no message, wait until it is `MIN_SOCKET_AGE_S` old, because closing it sooner can
-        crash the Go gateway (wire.md §2, Closing).
+        If the socket has received no message, wait until it reaches the minimum age (`MIN_SOCKET_AGE_S`), because
+        closing it sooner can crash the Go gateway (wire.md §2, Closing).
         """
         opening = self._opening
         socket = self._socket

@@ -22,9 +22,9 @@ Closing it sooner can crash the Go gateway (wire.md §2, Closing).
 SUSPENDED_S: Final = 15.0
 """Gap in timer activity that indicates a system suspend or a frozen process."""
 SLOW_S: Final = 6.5
-"""Time without a complete message after which the link counts as slow.
+"""Time without a complete message after which the connection counts as slow.
 
-Applies only while bytes are still arriving. On a normal link, a status message arrives within this time.
+Applies only while bytes are still arriving. On a healthy connection, a status message arrives within this time.
 """
 BUFFERED_S: Final = 2.0
 """Time after waking from a system suspend during which frames do not confirm that the connection is alive.
@@ -53,7 +53,7 @@ POLL_INTERVALS_S: Final = {
 }
 """Polling interval for each resource.
 
-These add up to 0.6 requests per second, which is below the limit of 0.9 set by `MIN_INTERVAL_S`.
+These add up to 0.6 requests per second, below the 0.9 that the minimum request spacing (`MIN_INTERVAL_S`) allows.
 """
 MAX_HISTOGRAMS: Final = 4
 """Maximum number of histograms to poll.
@@ -77,7 +77,7 @@ _UNAVAILABLE: Final = frozenset({_FORBIDDEN, 404, 405})
 class SocketLiveness:
     """Keepalive and timeout state for one WebSocket. `Connection` sets the public fields.
 
-    All times are in nanoseconds on the `now_ns` clock; only their differences matter.
+    All times are in nanoseconds on the caller's clock; only their differences matter.
 
     Attributes:
         epoch: The socket's sequence number.
@@ -113,8 +113,8 @@ class SocketLiveness:
     def on_activity(self, now_ns: EpochNs) -> None:
         """Record that the process is running, and detect a system suspend.
 
-        Call this whenever `Connection` handles an input. A gap of `SUSPENDED_S` or more between calls counts as a
-        suspend, and sets `resumed_ns`.
+        Call this whenever `Connection` handles an input. A long gap between calls (`SUSPENDED_S`) counts as a suspend,
+        and `now_ns` is recorded as the resume time.
         """
         if self.opened_ns is not None and now_ns - self._last_activity_ns >= _SUSPENDED_NS:
             self.resumed_ns = now_ns
@@ -183,9 +183,9 @@ class PollScheduler:
     The limit is a per-user token bucket. It only refills if requests are at least a second apart, and rejected requests
     drain it too.
 
-    Set `calls` and `histograms`, then repeatedly get `next_call`, `start` it when due, and finish it with `end` or
-    `cancel`. Missed polls are skipped: after a stall, each resource is requested once, most overdue first, at least
-    `MIN_INTERVAL_S` apart.
+    Set `calls` and `histograms` to the resources to poll. Get each request from `next_call`, `start` it when due, and
+    finish it with `end` or `cancel`. Missed polls are skipped: after a stall, each resource is requested once, most
+    overdue first, with the usual minimum spacing (`MIN_INTERVAL_S`).
     """
 
     def __init__(self) -> None:
@@ -210,8 +210,8 @@ class PollScheduler:
         """Return the next resource to poll and its due time, which may be in the future.
 
         Args:
-            required: Resources to poll in addition to `calls`. Required resources ignore pauses, such as the pause
-                after a 404.
+            required: Resources to poll in addition to the configured ones. Required resources ignore pauses, such as
+                the pause after a 404.
 
         Returns:
             The scheduled call, or None if a request is in flight or there is nothing to poll.
@@ -238,8 +238,8 @@ class PollScheduler:
         """Mark a request as in progress, and return the effect that sends it.
 
         Args:
-            call: The resource that is due. Successive `METRICS` requests cycle through the metrics list and the
-                individual `histograms`.
+            call: The resource that is due. Successive metrics requests cycle through the metrics list and the
+                individual histograms.
             token: The bearer token, or "".
             now_ns: The current time, from which the next requests are scheduled.
         """

@@ -13,7 +13,7 @@ from helios_desktop.core.model.observation import HELIOS_SOURCE
 Scheme = Literal["http", "https", "ssh"]
 
 PLUGIN_PORTS: Final[set[int]] = set()
-"""Ports that select a plugin's source instead of Helios (`Source.ports`).
+"""Ports that select a plugin's source instead of Helios.
 
 To reach a Helios gateway on one of these ports, the address must start with `ws://` or `wss://`.
 """
@@ -45,7 +45,7 @@ class Address:
         host: Host name or IP address. IPv6 addresses have no brackets and may include a zone: `fe80::1%eth0`.
         port: TCP port, or 0 for an `ssh://` address without a port.
         path: Reverse proxy path prefix without a trailing slash, or "".
-        source: Server type, as a `Source.name`.
+        source: Name of the server type, such as "etcd".
         user: Username of an `ssh://` address, otherwise "".
         is_socket: Whether `host` is a Unix socket path, in which case `port` is 0.
         is_plain: Whether the user explicitly chose `http://`, which disables TLS even if certificates are configured.
@@ -95,7 +95,7 @@ class Address:
 
     @property
     def place(self) -> str:
-        """Normalized `name` for comparisons. For example, `127.0.0.1` and `::1` become `localhost`."""
+        """The host, port and path, normalized for comparison. For example, `127.0.0.1` and `::1` become `localhost`."""
         host = self.host if self.is_socket else self.host.lower().removesuffix(".")
         with suppress(ValueError):
             host = str(ipaddress.ip_address(host))
@@ -191,7 +191,7 @@ def ssh_address(text: str, source: str) -> Address:
 
     Args:
         text: `[user@]host[:port][/host:port]`, without the scheme.
-        source: Server type, as a `Source.name`.
+        source: Name of the server type, such as "etcd".
 
     Raises:
         AddressError: The text is invalid, or contains a password.

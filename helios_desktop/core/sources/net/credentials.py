@@ -100,7 +100,7 @@ class RefusedPasswords:
 
         Args:
             credentials: The username and password that `log_in` sends.
-            gateway: The server's `Address.name`.
+            gateway: The server's `host:port` and path prefix.
             log_in: Sends the login request.
             is_renewal: Whether this gateway has accepted the password before. If so, a rejection means that the
                 password has changed, and blocks it for all servers. Renewals run one at a time, because a cluster's

@@ -184,7 +184,7 @@ MESSAGES: Final = {
 _UNKNOWN: Final = FailureTemplate("Connection failed", "")
 """Fallback message for causes that belong to a plugin that is not installed."""
 _MEMBER_MESSAGES: Final[dict[Cause, FailureTemplate]] = {}
-"""Overrides for `MESSAGES`, used when the server is a cluster member."""
+"""Failure messages that override the defaults when the server is a cluster member."""
 _DIAGNOSED: Final = {
     Diagnosis.FORWARDED_PORT: FailureTemplate(
         "No connection through the tunnel or forwarded port",
@@ -308,11 +308,11 @@ class FailureMessage:
 
 @dataclass(frozen=True, kw_only=True)
 class FailureTexts:
-    """The failure messages that a plugin adds or replaces with `add_failure_texts`.
+    """The failure messages that a plugin adds or replaces.
 
     Attributes:
         messages: The general message per cause.
-        member_messages: Overrides for `messages` when the server is a `MEMBER`.
+        member_messages: Overrides for `messages` when the server is a cluster member.
         diagnosed: Per-diagnosis overrides for the whole message.
         next_steps: Per-diagnosis overrides for the advice only.
     """

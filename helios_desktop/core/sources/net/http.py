@@ -147,7 +147,7 @@ class HttpClient:
             self.redactor.set_cookies(cookies)
 
     def describe_page(self, text: str, body: str) -> str:
-        """Return a `Failure.detail` that describes an unexpected web page.
+        """Return an error detail that describes an unexpected web page.
 
         The detail quotes the page's title. It also mentions the proxy, if a proxy could have sent the page.
 
@@ -252,7 +252,7 @@ class _LoopbackResolver(aiohttp.ThreadedResolver):
 def _loopback_socket(address_info: aiohttp.AddrInfoType) -> socket.socket:
     """Create a socket, or raise `CallError` if the address is not a loopback address.
 
-    `_LoopbackResolver` alone is not enough, because aiohttp does not call the resolver for IP addresses.
+    Filtering DNS results is not enough, because aiohttp does not call the resolver for IP addresses.
     """
     _family, _kind, _protocol, _name, (host, *_rest) = address_info
     if not Address("http", host, 0).is_loopback:

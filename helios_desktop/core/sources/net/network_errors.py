@@ -93,7 +93,7 @@ def failure_of_error(error: BaseException, address: Address) -> Failure:
 
 
 def _tunnel_diagnosis(cause: Cause, address: Address) -> Diagnosis:
-    """Return `Diagnosis.LOCAL_PORT` if a local tunnel could have caused the failure, otherwise `NONE`.
+    """Return a diagnosis that points to a local tunnel if one could have caused the failure, or `NONE` otherwise.
 
     A tunnel such as `ssh -L` fails in two ways. If it has exited, connections are refused. If its remote end is down,
     connections are accepted and then closed.

@@ -22,7 +22,7 @@ FindProxy = Callable[[Address], tuple[str, str]]
 Returns the variable's name and value, or ("", "") for a direct connection.
 """
 PROXY_FINDERS: Final[dict[str, FindProxy]] = {}
-"""`Source.find_proxy` functions, keyed by source name."""
+"""Functions that select the proxy environment variable for an address, keyed by source name."""
 _CURL_VARIABLES: Final = {
     "http": ("http_proxy", "all_proxy", "ALL_PROXY"),  # curl ignores HTTP_PROXY, which a CGI request can set
     "https": ("https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"),
@@ -37,7 +37,7 @@ class Proxy:
     url: "URL" = field(repr=False)
 
     def failure(self, detail: str, diagnosis: Diagnosis = Diagnosis.NONE) -> Failure:
-        """Return a `Cause.PROXY` failure.
+        """Return a connection failure attributed to this proxy.
 
         Args:
             detail: Error description, without secrets. The name of the proxy's environment variable is appended.

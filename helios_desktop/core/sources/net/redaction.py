@@ -21,7 +21,7 @@ _MAX_SEARCHED_CHARACTERS: Final = 4_096
 _MAX_KEPT_CHARACTERS: Final = 65_536
 """Maximum length of JSON text that is redacted string by string. Longer text is truncated or replaced."""
 _MAX_FIELDS: Final = 16
-"""Maximum number of `_SENSITIVE_FIELDS` matches that `Redactor.data` redacts in one message."""
+"""Maximum number of sensitive JSON fields, such as "error" or "token", to redact in one regular message."""
 _MAX_MATCHED_CHARACTERS: Final = 100_000
 """Maximum number of characters matched against secrets in one text. Beyond it, the whole text is redacted.
 

@@ -14,7 +14,7 @@ FIRST_BACKOFF_S: Final = 1.0
 MAX_BACKOFF_S: Final = 30.0
 
 FIRST_RETRY_S: Final = 2.0
-"""Initial delay before reconnecting a session in `Phase.REJECTED`. It doubles up to `MAX_BACKOFF_S`."""
+"""Initial delay before reconnecting a rejected session. It doubles up to `MAX_BACKOFF_S`."""
 
 FIRST_LOGIN_RETRY_S: Final = 60.0
 
@@ -61,7 +61,7 @@ class Backoff:
         rng: The source of the jitter.
 
     Attributes:
-        retry_ns: Time of the next attempt on the `now_ns` clock, or 0 if none has been scheduled.
+        retry_ns: Time of the next attempt on the caller's clock, or 0 if none has been scheduled.
         failures: Number of consecutive failures. The caller sets it to 0 to reset the backoff.
     """
 
@@ -73,7 +73,7 @@ class Backoff:
     def after_failure(self, now_ns: int, retry_after_s: float = 0.0) -> None:
         """Count a failure and schedule the next attempt, no earlier than `retry_after_s` seconds from now.
 
-        This sets `retry_ns` and does not wait. `now_ns` can be on any clock; `retry_ns` is on the same clock.
+        Does not wait. The retry time is stored in `retry_ns`, on the same clock as `now_ns`.
         """
         self.failures += 1
         # Full jitter over a window that doubles, but never an immediate retry.
@@ -83,7 +83,7 @@ class Backoff:
     def after_rate_limit(self, now_ns: int) -> None:
         """Count a rate limit failure and schedule a retry in 15 to 30 s.
 
-        This sets `retry_ns` and does not wait. `now_ns` can be on any clock; `retry_ns` is on the same clock.
+        Does not wait. The retry time is stored in `retry_ns`, on the same clock as `now_ns`.
         """
         self.failures += 1
         self._wait(now_ns, MAX_BACKOFF_S / 2, MAX_BACKOFF_S)
@@ -91,7 +91,7 @@ class Backoff:
     def after_suspension(self, now_ns: int) -> None:
         """Schedule a retry in 1 to 2 s after a system suspend, which does not count as a failure.
 
-        This sets `retry_ns` and does not wait. `now_ns` can be on any clock; `retry_ns` is on the same clock.
+        Does not wait. The retry time is stored in `retry_ns`, on the same clock as `now_ns`.
         """
         self._wait(now_ns, FIRST_BACKOFF_S, 2 * FIRST_BACKOFF_S)
 
@@ -100,7 +100,7 @@ class Backoff:
 
 
 class RetryScheduler:
-    """Schedules reconnects for sessions that have stopped in `Phase.REJECTED`, for example after a refused login.
+    """Schedules reconnects for sessions that stopped after a rejection, such as a refused login.
 
     Pass each connection change to `on_change`, and periodically reconnect the sessions that `take_due` returns.
 
@@ -128,13 +128,13 @@ class RetryScheduler:
         """Track a session's connection state, and schedule a retry if its connection or login was rejected.
 
         Args:
-            session: The session's name, which is its key in `waiting`.
+            session: The session's name.
             change: The change as reported by the session.
             now_ns: The current time on the monitor's steady clock (`steady_ns`).
 
         Returns:
-            The change to record and show. If a retry was scheduled, `Phase.REJECTED` is replaced by `Phase.BACKOFF`,
-            and `retry_at_ns` is set.
+            The change to record and show. If a retry was scheduled, a rejected session is reported as backing off, with
+            its retry time.
         """
         is_open = change.phase in RECEIVING
         self._is_proven = self._is_proven or is_open
@@ -158,7 +158,7 @@ class RetryScheduler:
     def take_due(self, now_ns: int) -> list[str]:
         """Return the names of the sessions that are due to reconnect, and reschedule them.
 
-        A session that fails the same way again does not trigger `on_change`. Each returned session therefore gets a
+        A session that fails the same way again reports no state change. Each returned session therefore gets a
         fallback retry after `MAX_LOGIN_RETRY_S`. `now_ns` must come from the monitor's steady clock (`steady_ns`).
         """
         due = [session for session, at_ns in self.waiting.items() if at_ns is not None and at_ns <= now_ns]
@@ -189,8 +189,7 @@ def _backoff_ns(first_s: float, attempt: int, max_s: float) -> int:
 def is_final(cause: Cause, diagnosis: Diagnosis) -> bool:
     """Return whether a rejected session must not be retried automatically.
 
-    This is the case if the server itself refused the password (`BAD_CREDENTIALS` without a diagnosis), or the address
-    is unsupported or unapproved.
+    This is the case if the server itself refused the password, or if the address is unsupported or unapproved.
     """
     return cause in {Cause.UNSUPPORTED, Cause.UNAPPROVED} or (cause is Cause.BAD_CREDENTIALS and not diagnosis)
 

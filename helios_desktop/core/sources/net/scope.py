@@ -90,7 +90,7 @@ class Scope:
         return Scope(self.approved | other.approved, self.temporary | other.temporary)
 
     def is_approved(self, destination: Destination) -> bool:
-        """Return whether `approved` covers the destination."""
+        """Return whether one of the user's approvals covers the destination. Temporary entries do not count."""
         return any(approval.covers(destination) for approval in self.approved)
 
     def allows(self, destination: Destination) -> bool:

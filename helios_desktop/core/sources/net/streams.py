@@ -46,12 +46,12 @@ class Receiver(asyncio.Protocol):
         self._changed = asyncio.Event()
 
     def data_received(self, data: bytes) -> None:
-        """Append the data to `received`, and drop anything beyond the first 64 KiB. Called by asyncio."""
+        """Buffer incoming data, and drop anything beyond the first 64 KiB. Called by asyncio."""
         self.received += data[: _MAX_RECEIVED_BYTES - len(self.received)]
         self._changed.set()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Record the close and its error, if any, and wake `wait_for`. Called by asyncio."""
+        """Record the close and its error, if any, and wake any waiting task. Called by asyncio."""
         self.is_lost = True
         self.error = exc
         self._changed.set()

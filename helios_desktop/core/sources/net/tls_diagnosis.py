@@ -21,7 +21,7 @@ PROBE_TIMEOUT_S: Final = 1.5
 REJECTION_WITHIN_S: Final = 0.5
 """Time to wait after a TLS handshake for the server to reject the client certificate.
 
-`find_rejection` adds twice the handshake's duration to allow for slow links.
+Twice the handshake's duration is added to allow for slow networks.
 """
 _HTTP_2_PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
 """HTTP/2 connection preface with empty settings. It is not a request, but any HTTP server responds to it."""
@@ -52,8 +52,8 @@ async def diagnose(error: BaseException, address: Address, tls: Tls) -> Failure:
 async def diagnose_closed(address: Address, tls: Tls, protocol: str = HTTP_1) -> Failure | None:
     """Probe a server to determine why it closed a new connection without responding.
 
-    This takes at most `PROBE_TIMEOUT_S` plus `REJECTION_WITHIN_S`. Returns None if the probe times out or hits a
-    network error.
+    This takes at most the probe timeout (`PROBE_TIMEOUT_S`) plus the wait for a rejection (`REJECTION_WITHIN_S`).
+    Returns None if the probe times out or hits a network error.
 
     Args:
         address: The server.

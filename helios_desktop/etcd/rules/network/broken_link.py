@@ -19,9 +19,9 @@ from helios_desktop.etcd.rules.metrics import measured_members, streak
 from helios_protocol.timestamps import NS
 
 _FIRST_LINK_NS: Final = 6 * NS
-"""Time allowed for a member to establish its links after starting."""
+"""Time allowed for a member to connect to its peers after starting."""
 _RECONNECT_NS: Final = 120 * NS
-"""Time allowed for links to a recovered member to come back.
+"""Time allowed for peers to reconnect to a recovered member.
 
 Peers keep their old connections until TCP retransmits, which on Linux takes at most this long (`TCP_RTO_MAX`).
 """
@@ -116,9 +116,9 @@ def _count_unexplained_links(context: RuleContext, node: str, report: MemberRepo
 
 
 def _has_all_links(context: RuleContext, node: str) -> bool:
-    """Return whether the member has all its expected links, or False if its link count is unknown.
+    """Return whether the member has all its expected peer connections, or False if their number is unknown.
 
-    One missing link is tolerated for each lost member.
+    One missing connection is tolerated for each lost member.
     """
     if not is_measured(context, node) or context.evidence.measurements(node)[-1].links is None:
         return False

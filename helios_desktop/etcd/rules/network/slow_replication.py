@@ -41,7 +41,7 @@ _FADING: Final = 0.6  # heuristic: between that decay ratio and a steady value
 _OTHER_CAUSES: Final = ("frozen", "overload", "partitioned", "starved", "unreachable")
 """Causes other than a slow network that increase a member's measured round-trip times.
 
-etcd publishes a moving average, so the times are ignored for four `_PROBE_NS` intervals after such a fault.
+etcd publishes a moving average, so the times are ignored for four intervals (`_PROBE_NS`) after such a fault.
 """
 _FAST_SYNC_MS: Final = 50.0  # heuristic: a tenth of the slow write threshold
 

@@ -45,9 +45,10 @@ def _find(context: RuleContext) -> Iterator[Finding]:
 
 
 def _stalled_in_term(context: RuleContext, report: MemberReport) -> list[Measurement]:
-    """Return the `stalled_measurements` taken since the member's last term or role change.
+    """Return the latest consecutive measurements in which the member was stalled (see `stalled_measurements`).
 
-    Earlier measurements are excluded, because the member may have been idle only for lack of a leader.
+    A stalled member responds promptly, but neither syncs its log nor sends Raft messages. Measurements from before its
+    last term or role change are excluded, because it may have been idle only for lack of a leader.
     """
     since_ns = max((reported.at_ns for reported in (report.term, report.role) if reported is not None), default=0)
     return [measurement for measurement in stalled_measurements(context, report) if measurement.at_ns > since_ns]

@@ -1,7 +1,7 @@
 """Shared logic for the database space rules: growth forecasts, root cause analysis and remedies.
 
-A space shortage is reported as a single incident. Its cause is `key_flood` or `no_compaction` once known, and
-`low_space` or `filling_up` until then. Only the fullest database is checked, since all are about the same size.
+A space shortage is reported as a single incident. It is attributed to new keys or missing compaction once the cause is
+known, and to low space or growth until then. Only the fullest database is checked, since all are about the same size.
 """
 
 from collections.abc import Iterator
@@ -27,7 +27,7 @@ _HOUR_NS: Final = 60 * MINUTE_NS
 _LONG_NS: Final = 15 * MINUTE_NS
 """Longest window over which database growth is measured.
 
-`steady_growth` compares the three thirds of the window. Kubernetes compacts every 5 min by default, so each third
+The window is split into thirds for comparison. Kubernetes compacts every 5 min by default, so each third
 includes a compaction.
 """
 _HORIZONS_NS: Final = {_LONG_NS: 4 * _HOUR_NS, 3 * MINUTE_NS: 30 * MINUTE_NS, 30 * NS: 3 * MINUTE_NS}
@@ -38,7 +38,7 @@ matches etcd's own Prometheus alert rules. The others are heuristics to detect r
 """
 _MAX_FORECAST_NS: Final = 60 * DAY_NS  # heuristic: minutes of growth say little about later months
 _ENOUGH_SPACE: Final = 0.75
-"""Fraction of the quota below which the finding clears. Lower than `NEARLY_FULL` to prevent flapping."""
+"""Fraction of the quota below which a space shortage clears. Lower than the trigger threshold to prevent flapping."""
 _URGENT_NS: Final = 15 * NS  # heuristic: a database that fills suddenly has raised its alarm by then
 _URGENT_PERCENT: Final = 95  # as in `etcdDatabaseQuotaLowSpace` of etcd's mixin
 _ROOT_CAUSES: Final = ("key_flood", "no_compaction")
@@ -79,7 +79,7 @@ REMEDIES: Final = {
     HISTORY: (*FREE_SPACE, COMPACT_REGULARLY),
     GAPS: (_BACK_UP, _DEFRAGMENT),
 }
-"""Remediation steps, by `SpaceUse.kind`."""
+"""Remediation steps for each kind of space usage: keys, old revisions or fragmentation."""
 CHECK_SIZES: Final = Step("Check how large the databases are now.", "", "{etcdctl} endpoint status --cluster -w table")
 
 
@@ -266,9 +266,9 @@ def find_content(report: MemberReport) -> SpaceUse | None:
 
 
 def content_clues(rule: str, content: SpaceUse | None, report: MemberReport) -> tuple[Clue, ...]:
-    """Return a clue that describes what fills the database, or an empty tuple if `content` is None.
+    """Return evidence of what fills the database, or an empty tuple if `content` is None.
 
-    The clue's kind includes `content.kind`, so that the user gets the advice for freeing that kind of space.
+    The evidence is tagged with the kind of space usage, so that the user gets matching advice.
     """
     if content is None:
         return ()
@@ -331,7 +331,7 @@ def find_space_shortage(context: RuleContext, rule: str) -> Iterator[Finding]:
 
 
 def _is_urgent(context: RuleContext, report: MemberReport) -> bool:
-    """Return whether the database has stayed almost full for `_URGENT_NS`.
+    """Return whether the database has stayed almost full for long enough to be urgent (`_URGENT_NS`).
 
     Return False during a NOSPACE alarm, because the alarm raises its own alert.
     """
@@ -346,7 +346,7 @@ def _is_urgent(context: RuleContext, report: MemberReport) -> bool:
 
 
 def remedies(*last: Step) -> dict[str, Variant]:
-    """Return the advice for freeing space, keyed by `SpaceUse.kind`.
+    """Return the advice for freeing space, keyed by the kind of space usage.
 
     The steps in `last` are appended to each list of advice.
     """

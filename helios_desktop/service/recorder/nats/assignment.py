@@ -43,11 +43,11 @@ def should_watch(recorder: str, cluster: str, live: Mapping[str, Presence]) -> b
 
     Rendezvous hashing ranks the recorders configured for the cluster, and the top two start monitoring it. A recorder
     that drops out of the top two keeps monitoring until two higher-ranked recorders have taken over. Both must first
-    reach at least its `WatchQuality`.
+    have at least as good a view of the cluster (`WatchQuality`).
 
     Args:
         recorder: The name of a recorder that has the cluster in its configuration.
-        cluster: The cluster's name in NATS, from `shared_name`.
+        cluster: The cluster's name in NATS, such as "helios-prod".
         live: All live recorders by name, including `recorder`.
     """
     own = live[recorder]
@@ -65,10 +65,10 @@ def should_watch(recorder: str, cluster: str, live: Mapping[str, Presence]) -> b
 def watchers(cluster: str, live: Mapping[str, Presence]) -> list[str]:
     """Return the names of the recorders monitoring a cluster. The first holds the cluster's alert lease.
 
-    The highest `WatchQuality` comes first, and rendezvous hashing breaks ties.
+    The recorder with the best view of the cluster (`WatchQuality`) comes first, and rendezvous hashing breaks ties.
 
     Args:
-        cluster: The cluster's name in NATS, from `shared_name`.
+        cluster: The cluster's name in NATS, such as "helios-prod".
         live: The presence of each live recorder, by name.
     """
     names = (name for name, presence in live.items() if cluster in presence.watched)

@@ -154,7 +154,7 @@ class NatsConnection:
         return self.client
 
     def jetstream(self) -> JetStreamContext:
-        """Return a JetStream context whose requests time out after `REQUEST_S`. Raises OSError while disconnected."""
+        """Return a JetStream context with the request timeout (`REQUEST_S`). Raises OSError while disconnected."""
         return self.connected().jetstream(timeout=REQUEST_S)
 
     async def open(self) -> None:
@@ -185,7 +185,7 @@ class NatsConnection:
     async def close(self) -> None:
         """Disconnect from NATS.
 
-        If disconnecting fails or takes longer than `REQUEST_S`, the socket is aborted and no error is raised.
+        If disconnecting fails or times out (`REQUEST_S`), the socket is aborted and no error is raised.
         """
         try:
             async with asyncio.timeout(REQUEST_S):

@@ -1,7 +1,7 @@
 """Distribute clusters among live recorders, using a single NATS connection.
 
-Each recorder renews its presence key every second, and expires peers that it has not seen for `EXPIRY_S`. A NATS outage
-therefore needs no special handling: all peers expire, and this recorder monitors every cluster.
+Each recorder renews its presence key every second, and expires peers not seen within a timeout (`EXPIRY_S`).
+A NATS outage therefore needs no special handling: all peers expire, and this recorder monitors every cluster.
 
 Key updates arrive through plain subscriptions rather than a JetStream consumer. Subscriptions keep working during a
 NATS leader election. Waiting for the election to finish could leave a cluster unmonitored for too long.
@@ -56,7 +56,7 @@ class Peers:
     """Tracks which other recorders are alive.
 
     Each recorder regularly publishes a `Presence` record to NATS. Pass these records to `renew`, and call `expire`
-    every `RENEWAL_S`.
+    at least once per renewal interval (`RENEWAL_S`).
 
     Attributes:
         live: The latest presence of each live recorder, by name.
@@ -67,15 +67,15 @@ class Peers:
         self.live: dict[str, Presence] = {}
         self.changed: set[str] = set()
         self._seen: dict[str, tuple[bytes, float]] = {}
-        """The packed presence of each recorder in `live`, and when it was last received."""
+        """Each live recorder's serialized presence record, and when it was last received."""
         self._checked_s = math.inf
 
     def renew(self, name: str, data: bytes, now_s: float) -> None:
-        """Update `live` and `changed` with the presence that another recorder has published in NATS.
+        """Apply a presence record from another recorder, and mark the affected clusters as changed.
 
         Args:
             name: The recorder's name.
-            data: Its packed `Presence`. An empty or corrupt value removes the recorder from `live`.
+            data: The serialized record. An empty or corrupt value removes the recorder.
             now_s: Receive time on the local monotonic clock.
         """
         if name not in self._seen or self._seen[name][0] != data:
@@ -93,11 +93,11 @@ class Peers:
             self._seen[name] = data, now_s
 
     def expire(self, now_s: float) -> None:
-        """Remove recorders that have not renewed their key within `EXPIRY_S`, and update `changed`.
+        """Remove recorders that have not renewed their presence in time (`EXPIRY_S`), and mark their clusters changed.
 
-        Call this every `RENEWAL_S`. If calls are more than `2 * RENEWAL_S` apart, this process is assumed to have
-        stalled. The excess time is ignored, so that the stall does not expire healthy peers. `now_s` is the current
-        monotonic time, as in `renew`.
+        Call this at least once per renewal interval (`RENEWAL_S`), with the current monotonic time. If calls are more
+        than two intervals apart, this process is assumed to have stalled. The excess time is ignored, so that the stall
+        does not expire healthy peers.
         """
         stalled_s = max(0.0, now_s - self._checked_s - 2 * RENEWAL_S)
         self._checked_s = now_s
@@ -121,7 +121,7 @@ class Coordinator:
 
     Attributes:
         name: This recorder's name in NATS.
-        clusters: A `SharedCluster` per configuration, keyed by `shared_name(config.name)`, in the order of `configs`.
+        clusters: A `SharedCluster` per configuration, keyed by its name in NATS, in the order of `configs`.
         problem: Error message with advice while NATS is unavailable, or "". Contains server addresses.
         is_starting: Whether initial peer discovery is still in progress.
     """
@@ -150,7 +150,7 @@ class Coordinator:
         self._configurations: dict[str, str] = {}
         self._is_running = False
         self._echo_s = math.inf
-        """Monotonic time at which this recorder last received its own `Presence`, confirming that NATS works."""
+        """Monotonic time at which this recorder last received its own presence record, confirming that NATS works."""
         self._stored_s = math.inf
         """Monotonic time at which JetStream last stored this recorder's presence."""
 
@@ -177,10 +177,10 @@ class Coordinator:
             await self._leave()
 
     def other_watchers(self, cluster: str) -> list[str]:
-        """Return the names of the other recorders monitoring a cluster, highest `WatchQuality` first.
+        """Return the names of the other recorders monitoring a cluster, best monitoring quality first.
 
         Args:
-            cluster: The cluster's name in NATS, from `shared_name`.
+            cluster: The cluster's name in NATS, such as "helios-prod".
         """
         return watchers(cluster, self._peers.live)
 
@@ -188,10 +188,10 @@ class Coordinator:
         """Send a request to another recorder, and return its response. Catch `FAILURES` to handle errors.
 
         Args:
-            recorder: A name from `other_watchers`.
-            subject: "overview" returns the result of `pack_overview`. "recording" makes the recorder store its latest
-                recording in NATS, and has an empty response.
-            cluster: The cluster's name in NATS, from `shared_name`.
+            recorder: The name of another recorder that monitors the cluster.
+            subject: "overview" returns the cluster's serialized state and incidents. "recording" makes the recorder
+                store its latest recording in NATS, and has an empty response.
+            cluster: The cluster's name in NATS, such as "helios-prod".
             timeout_s: How long to wait for the response.
         """
         response = await self._nats.connected().request(f"helios.{recorder}.{subject}.{cluster}", b"", timeout_s)

@@ -41,7 +41,7 @@ _PERIOD_S: Final = 20.0
 _SLACK_NS: Final = 3 * NS
 """Longest interval between recorded observations that does not count as a gap.
 
-A running monitor records a tick every second, so a longer interval means that recording was interrupted.
+A running monitor records a clock tick every second, so a longer interval means that recording was interrupted.
 """
 _SLOT_NS: Final = 10 * NS
 """Length of the time slots in which recordings from different recorders are compared.
@@ -56,7 +56,7 @@ _log = logging.getLogger(__name__)
 class _RecordedSpan(NamedTuple):
     """A gapless time range [since_ns, until_ns) in the recording at `path`.
 
-    `data_slots` contains the numbers of the time slots (see `_SLOT_NS`) in which the cluster sent data.
+    `data_slots` contains the numbers of the time slots (each `_SLOT_NS` long) in which the cluster sent data.
     """
 
     path: Path
@@ -68,8 +68,8 @@ class _RecordedSpan(NamedTuple):
 class SharedRecordings:
     """Recording storage in NATS, with one object per cluster and hour.
 
-    Start `run` as a background task to process queued uploads. In all methods, `cluster` is a result of `shared_name`,
-    and hours are counted from the epoch.
+    Start `run` as a background task to process queued uploads. In all methods, `cluster` is the cluster's name in NATS
+    (see `shared_name`), and hours are counted from the epoch.
     """
 
     def __init__(self, connection: NatsConnection) -> None:
@@ -88,7 +88,7 @@ class SharedRecordings:
         The current, incomplete hour is queued on exit.
 
         Args:
-            cluster: The cluster's name in NATS, from `shared_name`.
+            cluster: The cluster's name in NATS, such as "helios-prod".
             journal: This recorder's journal of the cluster.
         """
         self._watched[cluster] = journal
@@ -102,7 +102,7 @@ class SharedRecordings:
         """Queue the last day of a journal, so that `run` uploads the parts that NATS lacks.
 
         Args:
-            cluster: The cluster's name in NATS, from `shared_name`.
+            cluster: The cluster's name in NATS, such as "helios-prod".
             journal: This recorder's journal of the cluster. Nothing happens if the file is missing.
         """
         if journal.exists():
@@ -113,7 +113,7 @@ class SharedRecordings:
         self._pending.update((hour - back, cluster, journal) for back in range(past_hours + 1))
 
     async def run(self) -> None:
-        """Upload the hours that `storing` and `add_last_day` have queued, newest first, until cancelled.
+        """Upload the queued hours of recorded data, newest first, until cancelled.
 
         Failed uploads are logged and retried.
         """
@@ -139,7 +139,7 @@ class SharedRecordings:
         """Merge one hour of the journal into the recording in NATS. Failures are logged.
 
         Args:
-            cluster: The cluster's name in NATS, from `shared_name`.
+            cluster: The cluster's name in NATS, such as "helios-prod".
             journal: This recorder's journal of the cluster.
             hour: The number of the hour since the epoch.
 
@@ -168,7 +168,7 @@ class SharedRecordings:
         """Merge a time range from the journal and NATS into a new file. Uses only the journal if NATS is down.
 
         Args:
-            cluster: The cluster's name in NATS, from `shared_name`.
+            cluster: The cluster's name in NATS, such as "helios-prod".
             journal: This recorder's journal of the cluster, which need not exist.
             since_ns: The start of the range.
             until_ns: The end of the range, exclusive.
@@ -212,7 +212,7 @@ class SharedRecordings:
     async def _download(
         self, cluster: str, hour: int, folder: Path, since_ns: int, until_ns: int
     ) -> list[_RecordedSpan]:
-        """Download one hour to `folder` and return its spans, or an empty list if it is missing or corrupt."""
+        """Download an hour's recording to `folder` and return its gapless time ranges, or [] if missing or corrupt."""
         name = _name_of(hour)
         # Version 0.2.0 had a bucket per cluster.
         for bucket, key in ((BUCKET, f"{cluster}/{name}"), (cluster, name)):
@@ -262,9 +262,9 @@ def _covers(spans: Sequence[_RecordedSpan], since_ns: int, until_ns: int) -> boo
 
 
 def _spans(path: Path, since_ns: int, until_ns: int) -> list[_RecordedSpan]:
-    """Return a file's gapless spans within the time range, oldest first.
+    """Return a file's gapless recorded periods within the time range, oldest first.
 
-    A missing file has no spans. An unreadable file raises `RecordingError`.
+    A missing file yields an empty list. An unreadable file raises `RecordingError`.
     """
     if not path.exists():
         return []
@@ -326,9 +326,9 @@ def _choose(spans: Sequence[_RecordedSpan]) -> list[_RecordedSpan]:
 
 
 def _join(own: Sequence[_RecordedSpan], stored: Sequence[_RecordedSpan], target: Path) -> bool:
-    """Merge spans from the local journal (`own`) and from NATS (`stored`) into the new file `target`.
+    """Merge recorded periods from the local journal (`own`) and from NATS (`stored`) into the new file `target`.
 
-    If the data from NATS is corrupt, only the local spans are used. Returns False if there is no data to write.
+    If the data from NATS is corrupt, only the local data is used. Returns False if there is no data to write.
     """
     created_ns = time.time_ns()
     paths = list[Path]()

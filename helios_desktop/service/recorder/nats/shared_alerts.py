@@ -62,7 +62,7 @@ class SharedAlerts:
 
     @property
     def is_stored(self) -> bool:
-        """True if the notifier's current `shared_log` is known to be stored in NATS.
+        """True if the notifier's current log of sent alerts is known to be stored in NATS.
 
         Always False outside a `sharing` block.
         """
@@ -70,7 +70,7 @@ class SharedAlerts:
 
     @asynccontextmanager
     async def sharing(self, notifier: Notifier) -> AsyncIterator[None]:
-        """Synchronise the notifier's `shared_log` with the cluster's key in NATS, within the `async with` block.
+        """Keep the notifier's log of sent alerts in sync with the cluster's NATS key while the context is active.
 
         The key is read in the background on entry. Call `check` regularly to write changes, and pass each new
         value of the key to `receive`. NATS errors are suppressed.
@@ -159,8 +159,8 @@ def is_finished(entry: SentAlert) -> bool:
 def outdated_entries(own: NotificationLog, shared: NotificationLog) -> NotificationLog:
     """Return resolved copies of the local alerts that have been pruned from the shared log.
 
-    An alert that is missing from `shared` counts as pruned if `shared` has at least `KEPT_ENTRIES` newer finished
-    entries.
+    An alert that is missing from `shared` counts as pruned if enough newer alerts there are resolved and fully
+    delivered to reach the retention limit (`KEPT_ENTRIES`).
 
     Args:
         own: The notification log that this recorder has kept from an earlier run.

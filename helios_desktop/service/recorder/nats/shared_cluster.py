@@ -51,7 +51,7 @@ class CoordinatorView(Protocol):
         is_starting: Whether initial peer discovery is still in progress.
         alerts: The bucket that holds the notification logs.
         recordings: The recordings in NATS.
-        active: The clusters whose `reconcile` is called regularly. A cluster adds itself to request monitoring.
+        active: The clusters that the coordinator reconciles regularly. A cluster adds itself to request monitoring.
         tasks: The clusters' background tasks.
     """
 
@@ -66,15 +66,18 @@ class CoordinatorView(Protocol):
         """Monitor the assigned clusters until cancelled. Subsequent calls return immediately."""
 
     def other_watchers(self, cluster: str) -> list[str]:
-        """Return the names of the other recorders monitoring `cluster` (a `shared_name`), in `watchers` order."""
+        """Return the names of the other recorders monitoring a cluster, best monitoring quality first.
+
+        `cluster` is the cluster's name in NATS.
+        """
 
     async def ask(self, recorder: str, subject: str, cluster: str, timeout_s: float) -> bytes:
         """Send a request to another recorder, and return its response. A failure or timeout raises one of `FAILURES`.
 
         Args:
-            recorder: A name from `other_watchers`.
-            subject: "overview" for the result of `pack_overview`, or "recording" to have the latest recording uploaded.
-            cluster: The cluster's name in NATS, from `shared_name`.
+            recorder: The name of another recorder that monitors the cluster.
+            subject: "overview" for the serialized state and incidents, or "recording" to upload the latest recording.
+            cluster: The cluster's name in NATS, such as "helios-prod".
             timeout_s: How long to wait for the response.
         """
 
@@ -85,7 +88,7 @@ class SharedCluster(ObservedCluster):
     Args:
         config: The cluster's name, addresses and credentials.
         settings: The file with the alert settings and the retention limits.
-        coordinator: Sets `is_assigned` and `has_lease`, and calls `reconcile`.
+        coordinator: Assigns the cluster and its alert lease, and calls `reconcile` regularly.
 
     Attributes:
         key: The cluster's name in NATS.
@@ -128,8 +131,8 @@ class SharedCluster(ObservedCluster):
     def watch_quality(self) -> WatchQuality:
         """Return the quality of this recorder's view of the cluster.
 
-        In the result, `has_data` means that the recorder knows the cluster's current state. `is_warm` means that
-        the recorder became responsible for the cluster more than `WARM_S` seconds ago.
+        Quality depends on whether the recorder knows the cluster's current state, and whether it has been responsible
+        for the cluster long enough (`WARM_S`) to detect pre-existing faults.
         """
         monitor = self._monitor
         has_data = monitor is not None and not why_not_observing(monitor.state, monitor.now_ns())
@@ -155,7 +158,7 @@ class SharedCluster(ObservedCluster):
         self._coordinator.active.add(self)
 
     def reconcile(self) -> bool:
-        """Start or stop the monitor and the alerting, according to `is_assigned` and `keep_watched`.
+        """Start or stop monitoring and alerting to match the cluster's assignment and client demand.
 
         Call this regularly in the event loop. After an assignment ends, alerting continues until the other recorders
         can take over the open alerts.
@@ -177,7 +180,7 @@ class SharedCluster(ObservedCluster):
         return self._runs("watch")
 
     def forget(self) -> None:
-        """Reset the cluster's state and members, and send `MonitoringChanged(is_watched=False)` to the listeners.
+        """Reset the cluster's state and members, and notify listeners that monitoring has stopped.
 
         Call this only while no monitor runs. The journal is kept.
         """
@@ -189,9 +192,9 @@ class SharedCluster(ObservedCluster):
         self._notify(MonitoringChanged(is_watched=False))
 
     def readiness(self) -> ClusterReadiness:
-        """Return the checks of `ObservedCluster.readiness`, plus whether NATS is available.
+        """Return the standard readiness checks, plus a check that NATS is available.
 
-        The checks are skipped if this recorder is not responsible for the cluster (see `is_mine`). During initial peer
+        The checks are skipped if this recorder is not responsible for the cluster. During initial peer
         discovery, they always run.
         """
         if not (self.is_mine or self._coordinator.is_starting):
@@ -203,8 +206,8 @@ class SharedCluster(ObservedCluster):
         """Return the web page's data, in the format of `Overview.describe`, without waiting.
 
         If another recorder is responsible for the cluster, return the cached overview from that recorder and refresh
-        the cache in the background. An expired overview is not used. If no data is available, return a placeholder with
-        unknown health and the loading flag `is_reading` set.
+        the cache in the background. An expired overview is not used. If no data is available, return a placeholder that
+        has unknown health and is marked as loading (`is_reading`).
         """
         if not self.is_mine:
             if not self._runs("overview"):
@@ -215,7 +218,7 @@ class SharedCluster(ObservedCluster):
         return super().overview() or self._overview.describe(ClusterState(now_ns=now_ns), now_ns) | {"is_reading": True}
 
     def shared_overview(self) -> bytes:
-        """Serialize the current state with `pack_overview`, in response to another recorder's request."""
+        """Serialize the cluster's current state and incidents in response to another recorder's request."""
         monitor = self._monitor
         state, now_ns = (monitor.state, monitor.now_ns()) if monitor else (ClusterState(), time.time_ns())
         return pack_overview(state, now_ns, self._overview, self.readiness().problems)
@@ -223,8 +226,8 @@ class SharedCluster(ObservedCluster):
     async def write_recording(self, target: Path, since_ns: EpochNs, until_ns: EpochNs) -> bool:
         """Write a time range of the recording to a new file, and fill its gaps from the recordings in NATS.
 
-        To fill recent gaps, this first asks other recorders to upload their latest data, and waits up to `_RECORDING_S`
-        for each. NATS errors are suppressed.
+        To fill recent gaps, this first asks other recorders to upload their latest data. Each request has its own
+        timeout (`_RECORDING_S`). NATS errors are suppressed.
 
         Args:
             target: The file to create.

@@ -65,7 +65,7 @@ def describe_shared(data: bytes, config: ClusterConfig, recorder: str) -> dict[s
     """Build web page data, in the `Overview.describe` format, for a cluster monitored by another recorder.
 
     Args:
-        data: Untrusted `pack_overview` output from the other recorder.
+        data: The untrusted, serialized overview from the other recorder (see `pack_overview`).
         config: This recorder's configuration of the cluster.
         recorder: The other recorder's name, used in messages about its failing readiness checks.
 

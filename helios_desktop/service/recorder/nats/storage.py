@@ -60,8 +60,8 @@ def unpack(data: bytes, decoder: msgspec.json.Decoder[T], what: str) -> T:
 class Bucket:
     """A JetStream key-value bucket. Methods may raise any of `FAILURES`.
 
-    Unlike nats-py's `KeyValue`, this class does not need a response from JetStream before it can write. Subscribers to
-    `subjects` therefore receive new values even while JetStream is unavailable.
+    Unlike nats-py's `KeyValue`, this class does not need a response from JetStream before it can write. Subscribers
+    therefore receive new values even while JetStream is unavailable.
 
     Args:
         connection: The NATS connection.
@@ -79,7 +79,7 @@ class Bucket:
     async def repair(self) -> None:
         """Create the bucket in NATS if it is missing. After a success, this does nothing until a `put` fails.
 
-        Raises one of `FAILURES` if NATS is disconnected, rejects a request, or does not respond within `REQUEST_S`.
+        Raises one of `FAILURES` if NATS is disconnected, rejects a request, or times out (`REQUEST_S`).
         """
         if self._may_be_missing:
             jetstream = self._nats.jetstream()
@@ -93,7 +93,7 @@ class Bucket:
     async def get(self, key: str) -> bytes:
         """Return the value of `key`, or b"" if the key or bucket does not exist.
 
-        Raises one of `FAILURES` if NATS is disconnected, rejects a request, or does not respond within `REQUEST_S`.
+        Raises one of `FAILURES` if NATS is disconnected, rejects a request, or times out (`REQUEST_S`).
         """
         try:
             return (await (await self._nats.jetstream().key_value(self._name)).get(key)).value or b""

@@ -95,9 +95,8 @@ class RpcTimings:
     def add(self, duration_s: float, now: float) -> None:
         """Record a successful round trip that ended at `now`, in simulated seconds.
 
-        The Go server's requests to an unreachable peer hang until the peer is back. To imitate this, timed-out requests
-        are remembered. Each call treats the two oldest, if any, as finally answered. Their waiting times are reported
-        in `RpcRecord.waited_s`.
+        Also record the waiting times of up to two timed-out requests, oldest first, as if they had just been answered.
+        This imitates the Go server, whose requests to an unreachable peer hang until the peer is back.
         """
         self.waited.append(duration_s)
         self.waited += (now - self.hung_since.popleft() for _request in range(min(2, len(self.hung_since))))
@@ -226,7 +225,7 @@ class RoundTrips:
     def connection_refused(self, request: Request) -> None:
         """Record that a request's connection was refused.
 
-        The request stays pending, so `expire` later counts it as an error too.
+        The request stays pending, so it also counts as an error once it times out.
         """
         if request.request_id in self._pending:
             self._peers[request.receiver].consecutive_refusals += 1
@@ -234,7 +233,7 @@ class RoundTrips:
     def expire(self, now: float) -> None:
         """Count requests that have been pending for `RPC_TIMEOUT_S` as errors.
 
-        Call this regularly, and before `to_record`. `now` is the current time, in simulated seconds.
+        Call this regularly, and before reading the statistics. `now` is the current time, in simulated seconds.
         """
         since = now - RPC_TIMEOUT_S
         expired = []

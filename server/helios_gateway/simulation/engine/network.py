@@ -66,7 +66,7 @@ class Network:
     """Network model that computes message arrival times (see `arrivals`). The caller delivers the messages.
 
     Args:
-        profile: The normal behaviour of all links. Injected partitions, delays and losses add to it until `heal`.
+        profile: The normal behaviour of all links. Injected partitions, delays and losses add to it until cleared.
         rng: The source of randomness for jitter, loss and duplication.
     """
 
@@ -86,7 +86,7 @@ class Network:
         return not (self._blocked or self._delay_s or self._loss)
 
     def is_open(self, sender: str, receiver: str) -> bool:
-        """Return whether the link from `sender` to `receiver` is free of partitions."""
+        """Return True unless a partition blocks messages from `sender` to `receiver`."""
         return (sender, receiver) not in self._blocked
 
     def arrivals(self, sender: str, receiver: str, now: float) -> tuple[float, ...]:
@@ -146,7 +146,7 @@ class Network:
             self._loss[node] = loss
 
     def heal(self, nodes: frozenset[str] | None) -> None:
-        """Clear the faults on the links of `nodes`, or on all links if None."""
+        """Clear partitions, delays and packet loss for `nodes`, or for the whole network if None."""
         if nodes is None:
             self._blocked.clear()
             self._delay_s.clear()

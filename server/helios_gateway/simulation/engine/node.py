@@ -69,7 +69,7 @@ class World:
     on_committed: Callable[[list[LogEntry]], None] = lambda _entries: None
 
     def add_event(self, event: SimulationEvent) -> None:
-        """Add an event to `events`."""
+        """Append an event to the simulation's pending events."""
         self.events.append(event)
 
 
@@ -176,10 +176,9 @@ class SimulatedNode:
                 sender.connection_refused(message)
 
     def _drop_old_applied(self, now: float) -> None:
-        """Discard outdated (time, applied index) pairs from `_applied`.
+        """Trim the applied-index history so that it starts with the value to report at `now`.
 
-        A slow disk is simulated by reporting the applied index from `disk_delay_s` ago. After this call, the first pair
-        holds that index.
+        To simulate a slow disk, the reported index lags by the injected disk latency.
         """
         applied = self._applied
         while len(applied) > 1 and applied[1][0] <= now - self.disk_delay_s:
@@ -210,9 +209,9 @@ class SimulatedNode:
         return is_done
 
     def update_timer(self) -> None:
-        """Schedule `Raft.tick` to run at the server's next deadline.
+        """Schedule the Raft server's next heartbeat or election timeout.
 
-        Does nothing if the process is stopped or an earlier tick is already scheduled. Call this after any `Raft`
+        Does nothing if the process is stopped or an earlier timer is already scheduled. Call this after any `Raft`
         method that can change the deadline.
         """
         if self.raft is not None and self.raft.deadline < self._timer_s:
@@ -315,7 +314,7 @@ class SimulatedNode:
                     )
 
     def committed(self, entries: list[LogEntry]) -> None:
-        """Pass the entries that this node has committed as leader to `on_committed`. `Raft` calls this."""
+        """Notify the simulation of entries that this node has committed as leader. Called by `Raft`."""
         self._world.on_committed(entries)
 
     def snapshot_started(self, snapshot: RaftSnapshot) -> None:

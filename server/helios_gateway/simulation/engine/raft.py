@@ -3,7 +3,7 @@
 Includes three extensions from the Raft thesis: single-server membership changes (chapter 4), leadership transfer
 (3.10), and leader step-down on quorum loss (6.2).
 
-The server has no clock or network access. Its host node passes in messages and the time, calls `tick` at `deadline`,
+The server has no clock or network access. Its host node passes in messages and the time, fires its timer (`tick`),
 and sends outgoing messages through `NodeEnvironment`. All times are in simulated seconds.
 """
 
@@ -143,7 +143,7 @@ class Raft:
 
     Attributes:
         leader: The leader of the current term, or "" if unknown.
-        deadline: The time at which the next `tick` is due, in simulated seconds.
+        deadline: The time at which the heartbeat or election timer expires and `tick` is due, in simulated seconds.
         leader_state: None unless this server is the leader.
     """
 
@@ -187,7 +187,7 @@ class Raft:
         """Handle an expired heartbeat or election timer.
 
         A leader sends heartbeats, and any other voter starts an election. The caller must ensure that `now`, in
-        simulated seconds, has reached `deadline`.
+        simulated seconds, has reached the timer's deadline.
         """
         if self.leader_state is not None:
             self._send_heartbeats(self.leader_state, now)
@@ -199,7 +199,8 @@ class Raft:
     def receive(self, message: Message, now: float) -> None:
         """Handle a request or reply from another server that arrives at `now`, in simulated seconds.
 
-        Any responses are sent through the `NodeEnvironment`. The call can change `deadline`.
+        Any responses are sent through the `NodeEnvironment`. The call may change the deadline of the heartbeat or
+        election timer.
         """
         if isinstance(message, AppendEntries):
             self._on_append_entries(message, now)
@@ -311,7 +312,7 @@ class Raft:
         return True
 
     def finish_snapshot(self) -> bool:
-        """Save the snapshot from `start_snapshot`, and compact the log. Call this when the simulated write is done.
+        """Save the pending snapshot and compact the log. Call this when the simulated write is done.
 
         Returns:
             False if nothing was saved: no snapshot was started, or the leader has sent a snapshot at least as new.
@@ -412,7 +413,7 @@ class Raft:
         """Return whether this server is the leader or has recently heard from a leader.
 
         Such a server ignores elections, so that a removed server cannot disrupt the cluster (Raft thesis, 4.2.3).
-        Always False if `check_quorum` is disabled.
+        Always False if the `check_quorum` setting is off.
         """
         if not self._settings.check_quorum:
             return False
@@ -459,7 +460,7 @@ class Raft:
     def _replicate(self, progress: FollowerProgress, now: float) -> None:
         """Send the entries that the follower lacks, or a heartbeat.
 
-        `next_index` advances without waiting for the reply; a rejection moves it back.
+        The follower's next index advances without waiting for the reply; a rejection moves it back.
         """
         storage = self.storage
         log = storage.log
@@ -618,7 +619,7 @@ class Raft:
             self._environment.configuration_changed(old, new)
 
     def _send_timeout_now(self, leader_state: LeaderState) -> None:
-        """Send `TimeoutNow` to the leadership transfer target once it has caught up."""
+        """Tell the leadership transfer target to start an election, if its log has caught up."""
         progress = leader_state.progress.get(leader_state.transfer_target)
         if progress is not None and progress.match_index == self.storage.log.last_index:
             self._environment.send(TimeoutNow(self.id, progress.peer, self.storage.term))
@@ -678,7 +679,7 @@ class Raft:
             self._update_configuration()
 
     def _index_before_term_of(self, index: int) -> int:
-        """Return the `prev_index` that the leader should try after a log conflict at `index`.
+        """Return the index at which the leader should next try to match logs after a conflict at `index`.
 
         Walks back past all uncommitted entries that have the conflicting entry's term. The leader can then skip the
         whole term instead of retrying one entry at a time (Raft paper, section 5.3).

@@ -79,7 +79,7 @@ class RaftLog:
         self.last_index = self.last_term = 0
 
     def term_at(self, index: int) -> int:
-        """Return the term of the entry at `index`, which must be between `base_index` and `last_index`."""
+        """Return the term of the entry at `index`, which must be in the log or be the last compacted entry."""
         if index == self.base_index:
             return self.base_term
         return self.entries[index - self.base_index - 1].term
@@ -98,7 +98,7 @@ class RaftLog:
         self.last_term = self.term_at(self.last_index)
 
     def compact(self, index: int) -> None:
-        """Delete the entries up to and including `index`, which must be between `base_index` and `last_index`."""
+        """Delete the entries up to and including `index`, which must be in the log or be the last compacted entry."""
         self.base_term = self.term_at(index)
         del self.entries[: index - self.base_index]
         self.base_index = index

@@ -99,7 +99,7 @@ class Simulation:
     def start_random_faults(self) -> None:
         """Start injecting random faults.
 
-        The constructor already calls this unless `is_stable` is True. Do not call it a second time, or two fault
+        The constructor already calls this unless asked for a stable cluster. Do not call it a second time, or two fault
         schedules will run in parallel.
         """
         Chaos(self._cluster, random.Random(f"{self._seed} life"))
@@ -143,7 +143,7 @@ class Clients:
     """Simulated client workload that generates writes and reports custom metrics.
 
     There are 10 to 40 client sessions, and each sends one write at a time. The constructor schedules the work on the
-    cluster's event queue, and replaces `cluster.on_committed`.
+    cluster's event queue, and replaces the cluster's commit callback.
     """
 
     def __init__(self, cluster: RaftCluster, rng: random.Random) -> None:

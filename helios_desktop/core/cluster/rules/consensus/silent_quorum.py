@@ -21,7 +21,7 @@ from helios_protocol.timestamps import NS
 _IDLE_NS: Final = 12 * NS
 """Delay before the finding becomes critical in an idle cluster.
 
-Raising an alert takes another three ticks, which gives the 15 s stated in the rule's description.
+Raising an alert takes another three one-second clock ticks, which gives the 15 s stated in the rule's description.
 """
 
 

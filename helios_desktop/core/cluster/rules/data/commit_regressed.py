@@ -26,9 +26,8 @@ def find_regressions(context: RuleContext, last_finding: Callable[[str], Finding
 
     Args:
         context: The rule context.
-        last_finding: Maps a member ID to the span of its previous finding or None, like `RuleContext.recent`.
-            Only recent statuses are kept, so the member's highest commit index is carried forward in that span's
-            `value`.
+        last_finding: Maps a member ID to the record of its previous finding, or None. Only recent statuses are kept, so
+            the member's highest commit index is carried forward in that record's `value`.
     """
     for node, observer in context.evidence.valid_observers.items():
         report = observer.report

@@ -73,8 +73,8 @@ def _changes_text(context: RuleContext, member_changes: Iterable[MemberChange], 
 def _mark(context: RuleContext, change: MemberChange, number: int) -> Clue:
     """Create the timeline marker for a membership change.
 
-    A new member's name is only known once it has started. An incident keeps the clue with the highest `value`, so the
-    named marker gets a higher value in order to replace the unnamed one.
+    A new member's name is only known once it has started. The marker then gets a higher priority, so that it replaces
+    the incident's earlier, unnamed marker.
     """
     member = context.state.members.get(change.node)
     return Clue(

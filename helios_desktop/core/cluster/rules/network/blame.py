@@ -11,7 +11,7 @@ from helios_desktop.core.model.health import Finding
 def blame(
     context: RuleContext, cause: str, bad: Mapping[str, Finding], is_good: Mapping[str, bool]
 ) -> Iterator[Finding]:
-    """Yield the findings about the leader's bad links, with `nodes` set to the member at fault.
+    """Yield the findings about the leader's bad network links, attributed to the member at fault.
 
     Either end of a link could be at fault, so the leader's other links decide:
 

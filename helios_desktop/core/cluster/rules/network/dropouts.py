@@ -17,9 +17,8 @@ _MAX_SPANS: Final = 40  # enough for two role changes per second throughout `DRO
 def dropouts_ns(context: RuleContext, node: str) -> list[EpochNs]:
     """Return the times at which a follower briefly became a candidate and then rejoined the leader, oldest first.
 
-    Only the last `DROPOUTS_NS` under the current leader count. The result is empty if no leader is known.
-
-    `node` is a node ID, as in the keys of `ClusterState.members`.
+    `node` is the follower's ID. Only recent dropouts (within `DROPOUTS_NS`) under the current leader count. The result
+    is empty if no leader is known.
     """
     if context.leadership.leader is None:
         return []

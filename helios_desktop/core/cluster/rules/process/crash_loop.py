@@ -17,8 +17,8 @@ from helios_protocol.timestamps import NS
 _STEADY_NS: Final = 20 * NS
 """Minimum uptime after which a crash loop is considered over.
 
-If the restarts were far apart, the member must stay up for longer: twice the mean time between restarts, capped at
-`RESTART_PAUSE_NS`.
+If the restarts were far apart, the member must stay up for longer: twice the mean time between restarts, capped at the
+maximum uptime within a loop (`RESTART_PAUSE_NS`).
 """
 
 
@@ -51,10 +51,10 @@ def find_loops(context: RuleContext, needed: int = CRASH_LOOP_RESTARTS) -> Itera
 
 
 def recent_restarts(context: RuleContext, node: str) -> list[MemberChange]:
-    """Return the member's restarts within `CRASH_LOOP_NS`, oldest first.
+    """Return the member's recent restarts that could form a crash loop, oldest first.
 
-    If the member stayed up for longer than `RESTART_PAUSE_NS` between two restarts, the restarts before that period are
-    omitted.
+    They lie within the detection window (`CRASH_LOOP_NS`). A long uptime between two restarts (over `RESTART_PAUSE_NS`)
+    starts a new sequence, and the earlier restarts are omitted.
     """
     # Freeze the window while another restart is expected. Otherwise, a slow loop would resolve before each crash.
     latest = changes(context, "restarted", RESTART_PAUSE_NS, node)
