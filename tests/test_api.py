@@ -1,4 +1,4 @@
-"""The public interface for Python programs, as docs/reference/python.md describes it."""
+"""The public Python API, as documented in docs/reference/python.md."""
 
 import asyncio
 import re
@@ -23,7 +23,7 @@ PAGE = Path(__file__).parents[1] / "docs/reference/python.md"
 
 
 class Nodes:
-    """A cluster with a gateway per node, and the addresses of these."""
+    """A cluster with one gateway per node, and the gateways' addresses."""
 
     def __init__(self, cluster: SimulatedCluster, gateway: Gateway) -> None:
         self.cluster = cluster

@@ -25,7 +25,7 @@ def files_with(pattern: str) -> set[str]:
 
 
 def calls_of(text: str, *names: str) -> list[str]:
-    """Return the calls of functions and methods with one of these names."""
+    """Return all calls to the named functions or methods."""
     calls = (node for node in ast.walk(ast.parse(text)) if isinstance(node, ast.Call))
     return [ast.unparse(call) for call in calls if ast.unparse(call.func).rpartition(".")[2] in names]
 

@@ -36,7 +36,7 @@ ALLOWED: Final = {
 
 
 def direct_writes(source: str) -> set[str]:
-    """Return the names of the functions that write to a path by themselves."""
+    """Return the names of the functions that write files directly."""
     tree = ast.parse(source)
     parents = {child: node for node in ast.walk(tree) for child in ast.iter_child_nodes(node)}
     buffers = {

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
 ROOT: Final = Path(__file__).parents[2]
 PARTS: Final = ("helios_desktop/etcd", "helios_desktop/service/recorder")
 REGISTRATIONS: Final = {"helios_desktop/plugins.py": r"\bETCD\b", "helios_desktop/service/plugins.py": "open_recorder"}
-"""The files in which these parts join the program, each with what marks their lines."""
+"""Files that register the optional components, mapped to a regex that matches the registration lines."""
 MAX_LINES: Final = 4
 
 

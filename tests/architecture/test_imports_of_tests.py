@@ -23,7 +23,7 @@ def imported_names(source: str) -> Iterator[str]:
 
 
 def imports_from_tests(folder: Path) -> Iterator[tuple[Path, str]]:
-    """Yield each file of the folder with each name that it imports from `tests`."""
+    """Yield `(file, name)` for every import from `tests` in the folder."""
     for path in folder.rglob("*.py"):
         for name in imported_names(path.read_text("utf-8")):
             if name.startswith("tests."):

@@ -24,7 +24,7 @@ WATCHED_ELSEWHERE: Final = {
 
 
 def unwatched(source: str) -> list[str]:
-    """Return the name of the function for each task or thread that it starts, and whose result it does not take."""
+    """Return the enclosing function's name for each task or thread whose result is never retrieved."""
     tree = ast.parse(source)
     parents = {child: node for node in ast.walk(tree) for child in ast.iter_child_nodes(node)}
     groups = _task_groups(tree)

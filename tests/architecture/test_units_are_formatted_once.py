@@ -23,7 +23,7 @@ _GO_LOG_TIME: Final = "%Y/%m/%d %H:%M:%S"
 
 
 def violations(source: str) -> list[int]:
-    """Return the lines of texts that format a unit or a time themselves. Docstrings do not count."""
+    """Return the line numbers of strings that format a unit or time directly, ignoring docstrings."""
     nodes = list(ast.walk(ast.parse(source)))
     docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
     matches = set()

@@ -1,4 +1,4 @@
-"""The standard streams of a command."""
+"""Fixtures for a command's stdout and stderr."""
 
 import pytest
 

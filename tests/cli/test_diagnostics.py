@@ -1,4 +1,4 @@
-"""The checks of `doctor`: their outcome, text and next step."""
+"""Tests for the outcome, message and suggested next step of each `doctor` check."""
 
 import sys
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Lines of `tail`: columns, colours, and no control characters."""
+"""Tests for `tail` line formatting: columns, colours and control character sanitization."""
 
 import re
 from datetime import UTC

@@ -1,4 +1,4 @@
-"""The command line: what each command receives, usage errors, and the help."""
+"""Tests for argument parsing, usage errors and help output."""
 
 import errno
 import faulthandler
@@ -50,7 +50,7 @@ A, B = Path("a.helios"), Path("b")
 
 @pytest.fixture(autouse=True)
 def same_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """Keep `main` from changing the process of the tests."""
+    """Isolate the test process from the process-wide side effects of `main`."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv(STATE_HOME, str(tmp_path))
     monkeypatch.setattr(faulthandler, "enable", lambda _file: None)
@@ -62,7 +62,7 @@ def same_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[No
 
 @pytest.fixture
 def invoke(monkeypatch: pytest.MonkeyPatch) -> Passed:
-    """Return a function that runs a line, and returns its live source and the arguments of one function."""
+    """Return a function that runs a command line and captures its live source and a stubbed function's arguments."""
     calls: list[Any] = []
 
     @asynccontextmanager
@@ -92,7 +92,7 @@ WITH_PAST = DemoOptions(has_past=True)
 
 @pytest.fixture
 def start_gui(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], startup.StartOptions]:
-    """Return a function that runs a line, and returns how the window would start."""
+    """Return a function that runs a command line and captures the GUI's start options."""
     starts: list[startup.StartOptions] = []
     monkeypatch.setenv("QT_QPA_PLATFORM", "offscreen")
 

@@ -16,7 +16,7 @@ from tests.support.scripted_monitor import START_NS, STATUS, OutputStream, monit
 
 
 async def overview_of(*script: Observation | str) -> str:
-    """Return what is printed while a monitor observes this."""
+    """Return the output printed while a monitor plays `script`."""
     monitor = monitor_of(*script)
     out = OutputStream()
     async with in_background(show_overview(monitor, out=out, err=OutputStream()), "overview"):

@@ -17,7 +17,7 @@ PASSWORD = Question("shop", "Password for ada:")
 
 
 class Terminal:
-    """The user's side of a terminal. `screen` is all that it has shown."""
+    """The user's side of a terminal. `screen` accumulates all output."""
 
     def __init__(self, keyboard: int, stream: TextIO) -> None:
         self.keyboard = keyboard
@@ -29,16 +29,16 @@ class Terminal:
         self._prompt = prompt
 
     def read(self) -> None:
-        """Add what the program has written to the screen."""
+        """Append the program's pending output to `screen`."""
         self.screen += os.read(self.keyboard, 4096).decode()
         self._changed.set()
 
     def ask(self, question: Question) -> asyncio.Future[str | None]:
-        """Start to ask."""
+        """Start a prompt in the background."""
         return asyncio.ensure_future(self._prompt(question))
 
     async def type_after(self, text: str, keys: bytes = b"") -> None:
-        """Wait for a text, and press keys."""
+        """Wait for `text` to appear, then type `keys`."""
         while text not in self.screen:
             await self._changed.wait()
             self._changed.clear()
@@ -96,7 +96,7 @@ async def test_a_withdrawn_question_leaves_nothing_for_the_shell(terminal: Termi
 
 
 async def test_a_long_paste_leaves_nothing_for_the_shell(terminal: Terminal) -> None:
-    """The terminal takes 4 KiB at a time. The rest waits in its driver, as any key does for a moment."""
+    """The terminal accepts 4 KiB at a time. The rest is queued in the driver, which briefly buffers all input."""
     answer = terminal.ask(PASSWORD)
     await terminal.type_after("Password", b"hunter2\n" * 700)
     assert await answer == "hunter2"

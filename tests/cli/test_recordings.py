@@ -1,4 +1,4 @@
-"""`tail`, `info` and `trim` of recordings, and of files that are not recordings."""
+"""Tests for `tail`, `info` and `trim` on recordings and invalid files."""
 
 import errno
 import json
@@ -42,7 +42,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture
 def recording(tmp_path: Path) -> tuple[Path, list[Event]]:
-    """A minute with an election in the middle, and a malformed message."""
+    """A one-minute recording with a malformed message and an election halfway through."""
     path = tmp_path / "a.helios"
     return path, write_journal(path, [*scenario(60, elections=(30,)), frame(60.5, "{broken\x1b[31m")])
 

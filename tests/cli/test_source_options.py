@@ -1,4 +1,4 @@
-"""The options of etcdctl on the command line."""
+"""Tests for the etcdctl-compatible command-line options."""
 
 import click
 import pytest

@@ -56,12 +56,12 @@ _CLUSTER: Final = SavedCluster(
 
 
 def project_version() -> str:
-    """Return the version in `pyproject.toml`, the only place that has it."""
+    """Return the version from `pyproject.toml`, its single source of truth."""
     return str(tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]["version"])
 
 
 def plain_facts(recording: Path) -> dict[str, object]:
-    """Return what no change of a rule can change, near the start and at the end."""
+    """Return rule-independent facts: the observation count, and the members and term near the start and at the end."""
     with opened(recording) as reader:
         first_ns, last_ns = reader.span_ns() or (0, 0)
         states = [state_at_time(reader, at_ns) for at_ns in (first_ns + 5 * NS, last_ns)]
@@ -79,7 +79,10 @@ def _write_recording(path: Path, observations: Iterable[Observation]) -> None:
 
 
 def _write_recordings(folder: Path) -> list[Path]:
-    """Each has a leader that stops, except for the demo, which is there for its many types of events."""
+    """Write the fixture recordings and return their paths.
+
+    Each contains a leader failure, except the demo, which is included for its variety of event types.
+    """
     etcd = read_run(RECORDINGS / "power-off-leader.json.xz")
     tests = ROOT / "tests"
     _write_recording(folder / "etcd.helios", etcd.product)

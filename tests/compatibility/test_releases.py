@@ -37,7 +37,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture(params=sorted(RELEASES.iterdir()), ids=lambda folder: folder.name)
 def release(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """An unpacked copy of the fixtures of one release."""
+    """An unpacked copy of one release's fixtures."""
     for variable in (CONFIG_HOME, DATA_HOME, STATE_HOME):
         monkeypatch.setenv(variable, str(tmp_path / "home"))
     for path in request.param.iterdir():
@@ -113,7 +113,7 @@ def test_report_is_reanalyzed_on_request(release: Path) -> None:
 
 
 def leaves(value: object, *path: object) -> set[tuple[object, ...]]:
-    """Return each plain value in JSON, after its path."""
+    """Return a `(*path, value)` tuple for each scalar in a JSON value."""
     if not isinstance(value, dict | list):
         return {(*path, value)}
     items = value.items() if isinstance(value, dict) else enumerate(value)

@@ -17,7 +17,7 @@ _BY_NAME: Final = re.compile(rf"""{_INSTALLER}(?:\s+-\S+)*[\s"'\\]+{_NAME}|{_NAM
 
 
 def installs_by_name(text: str) -> list[str]:
-    """Return the advice to install this project from an index, where a stranger could register its name."""
+    """Find instructions to install this project from a package index, where its name could be squatted."""
     return _BY_NAME.findall(text)
 
 

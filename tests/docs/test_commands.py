@@ -1,7 +1,7 @@
 """Run each command from the README and docs briefly, against a demo cluster in a temporary directory.
 
-Commands that open a window are only parsed here. `tests/e2e` runs them. So are those in `shell` blocks,
-which need a real etcd.
+Commands that open a window are only parsed here, and run in `tests/e2e`. Commands in `shell` blocks need a real
+etcd, so they are also only parsed.
 """
 
 import re
@@ -36,7 +36,7 @@ def blocks(language: str = "sh") -> Iterator[str]:
 
 
 def shown(program: str) -> list[list[str]]:
-    """Return the arguments of each line that starts this program, without duplicates."""
+    """Return the arguments of each distinct documented invocation of `program`."""
     lines = (line.removeprefix("sudo -u helios-gateway ") for block in blocks() for line in block.splitlines())
     commands = (tuple(shlex.split(line, comments=True)[1:]) for line in lines if line.split()[:1] == [program])
     return [list(arguments) for arguments in dict.fromkeys(commands)]

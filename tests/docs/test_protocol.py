@@ -38,7 +38,7 @@ def type_of(example: str) -> str:
 
 
 def without_one_part(value: Any) -> Iterator[Any]:
-    """Yield a copy of a JSON value for each of its keys and items, at any depth, which lacks only that one."""
+    """Yield every copy of a JSON value that has exactly one key or item removed, at any depth."""
     if isinstance(value, dict):
         for key, part in value.items():
             yield {other: other_value for other, other_value in value.items() if other != key}

@@ -45,9 +45,9 @@ Result = TypeVar("Result")
 
 
 def given_time(run: Callable[[float], Result], is_enough: Callable[[Result], bool], for_s: float = 2.0) -> Result:
-    """Return what `run` returns for this many seconds, or for four times as many until it is enough.
+    """Call `run` with a duration of `for_s`, quadrupling the duration until the result satisfies `is_enough`.
 
-    How much a command shows within a fixed time depends on how busy the machine is.
+    The amount of output that a command produces in a fixed time depends on machine load.
     """
     while not is_enough(result := run(for_s)) and for_s < 100:
         for_s *= 4
@@ -56,11 +56,11 @@ def given_time(run: Callable[[float], Result], is_enough: Callable[[Result], boo
 
 @dataclass
 class Shell:
-    """Runs `helios-desktop` with an environment of its own."""
+    """Runs `helios-desktop` in an isolated environment."""
 
     home: Path
     loaded: subprocess.Popen[str]
-    """A process that has loaded the program, and runs commands in forks: most of a short command is its start."""
+    """Fork server with the application preloaded, since startup dominates the run time of short commands."""
     environment: dict[str, str] = field(default_factory=dict)
 
     def start(self, *arguments: str, stdout: int | IO[bytes] = subprocess.PIPE) -> subprocess.Popen[str]:
@@ -113,7 +113,7 @@ class Shell:
         until: Callable[[str], bool] = lambda _output: True,
         before: Callable[[], None] | None = None,
     ) -> subprocess.CompletedProcess[str]:
-        """Run it with `--for`, longer if it does not exit with `code` or `until` is not satisfied by its output."""
+        """Run a command with `--for`, retrying for longer until it exits with `code` and stdout satisfies `until`."""
         return given_time(
             lambda seconds: self.run(*arguments, "--for", f"{seconds:g}", before=before),
             lambda done: done.returncode == code and until(done.stdout),

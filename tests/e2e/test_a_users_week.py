@@ -61,12 +61,12 @@ GATEWAYS: Final = st.sampled_from([(0, 1), (1, 0), (0,), (1,)])
 
 @dataclass
 class _Cluster:
-    """What a cluster is, and what must be known of it.
+    """Model of a cluster's true state and the events that the monitor must report.
 
     Attributes:
-        sent: When each message was sent, by words that only its row has.
-        changes: The same for elections and new members, with the time by which the monitor could see them.
-        seen: The words for its term and members when the monitor last saw it.
+        sent: Send time of each message, keyed by text unique to its row.
+        changes: Time by which each election or new member was observable, keyed the same way.
+        seen: Row text for the term and members when the monitor last saw the cluster.
     """
 
     members: list[str]
@@ -88,7 +88,7 @@ class _Cluster:
 
 
 def step(action: Callable[..., Coroutine[Any, Any, None]]) -> Callable[..., None]:
-    """Run a rule on the loop. After it, the program is connected again, gets more messages, and is checked."""
+    """Wrap an async rule to run on the event loop, then reconnect, send more messages and check the invariants."""
 
     @wraps(action)
     def run(self: "_Week", **arguments: object) -> None:
@@ -165,7 +165,7 @@ class _Week(RuleBasedStateMachine):
     @rule(hours=st.sampled_from([0, 14]), meanwhile=MEANWHILE)
     @step
     async def lose_connections(self, hours: int, meanwhile: set[str]) -> None:
-        """A proxy answers with errors, and the laptop may sleep meanwhile."""
+        """Simulate an outage in which a proxy returns errors and the laptop may sleep."""
         for server in self.servers:
             await server.stop()
         await until(lambda: not self.connected())
@@ -224,7 +224,7 @@ class _Week(RuleBasedStateMachine):
     @rule()
     @step
     async def mistype_an_address(self) -> None:
-        """One start has an address of another cluster, which is opened after the correction."""
+        """Start once with another cluster's address by mistake, then correct it and open the other cluster."""
         for mistake in ("localhost:9", ""):
             await self.fleet.end()
             self.fleet = Fleet(self.watch, Mock())
@@ -240,7 +240,7 @@ class _Week(RuleBasedStateMachine):
     @rule()
     @step
     async def start_while_a_node_is_blank(self) -> None:
-        """It responds first, with another name and no peers."""
+        """Restart while the first node to respond has a different name and no peers."""
         journal = self.journal
         (blank, other) = self.servers
         await self.fleet.end()
@@ -269,7 +269,7 @@ class _Week(RuleBasedStateMachine):
     @rule()
     @step
     async def sleep_with_a_wrong_date(self) -> None:
-        """Another cluster is open for a moment, with a clock that is a year ahead, and the laptop sleeps for 2 h."""
+        """Briefly open another cluster with the clock a year ahead, and suspend the laptop for 2 h."""
         await self.fleet.end()
         started_ns = self.now_ns() + round(365 * DAY_S * NS)
         config = ClusterConfig("other", parse_addresses("other:1"), Credentials())
@@ -391,7 +391,7 @@ def test_nothing_is_lost_or_mixed_up_in_a_week() -> None:
 
 @pytest.mark.slow
 def test_damage_to_an_old_page_is_found_at_the_next_start() -> None:
-    """The few random weeks are too short for a table with old pages."""
+    """The few randomly generated weeks are too short to produce a table with old pages."""
 
     def run() -> None:
         week = _Week()

@@ -1,4 +1,4 @@
-"""Real nginx and HAProxy, with the configurations of the how-to, in front of `helios-gateway`."""
+"""Run `helios-gateway` behind real nginx and HAProxy, configured as in the how-to guide."""
 
 import re
 import shutil

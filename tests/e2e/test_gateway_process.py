@@ -30,19 +30,19 @@ DEMO = {"username": "admin", "password": "admin123"}
 
 @dataclass
 class Machine:
-    """Where the processes of one test run: a home of their own."""
+    """Runs a test's processes with an isolated home directory."""
 
     home: Path
     environment: dict[str, str] = field(default_factory=dict)
 
     def write(self, text: str) -> Path:
-        """The configuration file, with this in it."""
+        """Write the configuration file and return its path."""
         path = self.home / "gateway.toml"
         path.write_text(text)
         return path
 
     def run(self, *arguments: str | Path) -> subprocess.CompletedProcess[str]:
-        """Run a command that ends by itself; no run may ever show a traceback."""
+        """Run a command to completion. Fail if it prints a traceback."""
         result = subprocess.run(
             [*COMMAND, *map(str, arguments)],
             stdin=subprocess.DEVNULL,
@@ -55,7 +55,7 @@ class Machine:
         return result
 
     def add_account(self, name: str, password: str, *arguments: str) -> None:
-        """Add it, as an administrator would."""
+        """Add an account as an administrator would."""
         secret = self.home / "password"
         secret.write_text(password)
         result = self.run("user", "add", name, "--password-file", secret, *arguments)
@@ -63,7 +63,7 @@ class Machine:
 
     @asynccontextmanager
     async def serving(self, *arguments: str | Path) -> "AsyncIterator[Process]":
-        """Serve on a free port until the test ends it."""
+        """Run a gateway on a free port until the test stops it."""
         child = await asyncio.create_subprocess_exec(
             *COMMAND,
             "--port",
@@ -88,7 +88,7 @@ class Machine:
         assert "Traceback" not in "".join(process.lines)
 
     def variables(self) -> dict[str, str]:
-        """The environment: this machine's, without what might configure a gateway."""
+        """The host environment, without variables that could configure a gateway."""
         inherited_env = {
             name: value
             for name, value in os.environ.items()
@@ -98,7 +98,7 @@ class Machine:
 
 
 class Process:
-    """A gateway that serves. `lines` is all that it wrote."""
+    """A running gateway process. `lines` contains its output so far."""
 
     def __init__(self, child: asyncio.subprocess.Process) -> None:
         self.child = child
@@ -107,7 +107,7 @@ class Process:
         self._more = asyncio.Condition()
 
     async def read(self, stream: asyncio.StreamReader | None) -> None:
-        """Take in what it writes there."""
+        """Collect the stream's output in `lines`."""
         assert stream is not None
         async for line in stream:
             async with self._more:
@@ -117,7 +117,7 @@ class Process:
             self._more.notify_all()
 
     async def wait_for_line(self, is_it: Callable[[str], bool]) -> str:
-        """Wait for a line."""
+        """Wait for an output line that matches the predicate."""
         async with asyncio.timeout(DEADLINE_S), self._more:
             while not (matches := [line for line in self.lines if is_it(line)]):
                 assert self.child.returncode is None, self.lines
@@ -126,23 +126,23 @@ class Process:
 
     @property
     def url(self) -> str:
-        """The address of the gateway of node1."""
+        """The URL of node1's gateway."""
         line = next(line for line in self.lines if "serving node" in line)
         return line.rpartition(" at ")[2].strip().rstrip('"}')
 
     async def log_in(self, account: dict[str, str] | None = None) -> Any:
-        """The answer's status, and its token where there is one."""
+        """Log in and return the token, or the HTTP status on failure."""
         async with self.http.post(f"{self.url}/api/auth/login", json=account or DEMO) as answer:
             return (await answer.json())["token"] if answer.status == 200 else answer.status
 
     async def open(self, account: dict[str, str] | None = None) -> aiohttp.ClientWebSocketResponse[bool]:
-        """A socket that has had its first status; its token travels in the query, as a browser's does."""
+        """Open a WebSocket and read the initial status. The token is sent in the query string, as in a browser."""
         ws = await self.http.ws_connect(f"{self.url}/ws/cluster?token={await self.log_in(account)}")
         assert (await ws.receive_json(timeout=DEADLINE_S))["type"] == "status"
         return ws
 
     async def end(self, number: signal.Signals = signal.SIGTERM) -> int:
-        """Send a signal and wait for the end; the exit code."""
+        """Send a signal, wait for the process to exit, and return its exit code."""
         self.child.send_signal(number)
         return await asyncio.wait_for(self.child.wait(), DEADLINE_S)
 

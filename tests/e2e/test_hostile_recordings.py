@@ -30,12 +30,12 @@ def snapshot(self):
 reader.JournalReader.snapshot = snapshot
 runpy.run_module("helios_desktop", run_name="__main__")
 """
-"""The program with a recording that has no end: it reads its chunks again and again."""
+"""Script that runs the application with an endless recording, by rereading its chunks in a loop."""
 
 
 @pytest.fixture(scope="module")
 def inflating(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A few megabytes that inflate to 2.4 GB."""
+    """A recording of a few megabytes that decompresses to 2.4 GB."""
     return hostile.make(tmp_path_factory.mktemp("hostile") / "a.helios", hostile.of_huge_messages)
 
 

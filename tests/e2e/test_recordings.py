@@ -45,7 +45,7 @@ def test_sigterm_stops_recording_cleanly(shell: Shell, tmp_path: Path) -> None:
 
 @pytest.fixture
 def hangup() -> Iterator[signal.Signals]:
-    """SIGHUP, which the processes of the test do not ignore, although `nohup` may have started the tests."""
+    """Yield SIGHUP with its default handler restored, so that subprocesses do not ignore it under `nohup`."""
     before = signal.signal(signal.SIGHUP, signal.SIG_DFL)
     yield signal.SIGHUP
     signal.signal(signal.SIGHUP, before)

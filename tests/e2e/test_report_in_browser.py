@@ -28,7 +28,7 @@ onload = () => {{
 
 
 async def record_an_election(path: Path) -> str:
-    """Record the demo until its leader was stopped, replaced and started again. Return the name of that node."""
+    """Record the demo while its leader is stopped, replaced and restarted. Return the stopped node's name."""
     metadata = {"cluster": "Demo", "environment": "DEMO"}
     async with (
         embedded_gateway(seed=11, speed=10) as gateway,
@@ -56,7 +56,7 @@ def recorded(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, str]:
 
 
 def chromium(folder: Path, *arguments: str) -> str:
-    """Run Chromium without a screen, and return its output."""
+    """Run headless Chromium and return its output."""
     process = subprocess.run(
         [
             find_chromium(), "--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars",

@@ -22,7 +22,7 @@ PASSED_ON = "Helios Desktop is already running. Opening in the existing window.\
 
 @pytest.fixture
 def data(shell: Shell) -> Iterator[Path]:
-    """Give the user's data folder. Its path is short, because the path of a socket is limited to about 100 bytes."""
+    """Yield a user data directory with a short path, because socket paths are limited to about 100 bytes."""
     with tempfile.TemporaryDirectory() as folder:
         shell.environment |= {"XDG_DATA_HOME": folder, "QT_QPA_PLATFORM": "offscreen"}
         yield Path(folder) / "helios-desktop"

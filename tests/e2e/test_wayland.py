@@ -40,7 +40,7 @@ def started(*command: str | Path, **options: Any) -> Iterator[subprocess.Popen[b
 
 @pytest.fixture
 def runtime() -> Iterator[Path]:
-    """Start sway, and give the folder of its sockets. Its path is short, as that of a socket must be."""
+    """Start sway and yield its socket directory, whose path is short to fit the socket path limit."""
     if absent := [name for name in ("sway", "mako", "dbus-daemon") if not shutil.which(name)]:
         skip_unless_ci(missing(*absent))
     with tempfile.TemporaryDirectory() as name:
@@ -78,7 +78,10 @@ def windows(node: dict[str, Any]) -> list[tuple[str, str]]:
 
 @pytest.fixture
 def environment(shell: Shell, runtime: Path) -> Iterator[dict[str, str]]:
-    """Give the environment of a session with only Wayland. As root, the app would not trust sway's folder."""
+    """Yield the environment of a Wayland-only session.
+
+    It has its own runtime directory, because the app would not trust sway's when running as root.
+    """
     with tempfile.TemporaryDirectory() as folder:
         yield shell._environment() | {
             "WAYLAND_DISPLAY": str(runtime / "wayland-1"),
@@ -114,7 +117,7 @@ def test_demo_uses_activation_token_and_closes(shell: Shell, runtime: Path, envi
 async def test_mako_accepts_the_first_notification_of_each_connection(
     runtime: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It replies twice to `GetCapabilities`. Both replies often, but not always, arrive together."""
+    """Mako replies twice to `GetCapabilities`. Both replies often, but not always, arrive together."""
     service = NotificationService("helios-desktop", runtime / "icon.svg", lambda key: None)
     async with session_bus(runtime) as address:
         monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", address)

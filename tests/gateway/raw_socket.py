@@ -14,7 +14,7 @@ MASK = b"\x01\x02\x03\x04"
 
 @dataclass
 class RawSocket:
-    """An open socket; `head` is the handshake's answer."""
+    """An open WebSocket. `head` is the handshake response."""
 
     reader: asyncio.StreamReader
     writer: asyncio.StreamWriter
@@ -60,7 +60,7 @@ class RawSocket:
         self.writer.transport.abort()
 
     async def send(self, first: int, payload: bytes) -> None:
-        """Send one frame, masked as a client's must be."""
+        """Send one frame, masked as required of clients."""
         size = len(payload)
         length = bytes((0x80 | size,)) if size < 126 else b"\xfe" + size.to_bytes(2, "big")
         masked = bytes(byte ^ MASK[place % 4] for place, byte in enumerate(payload))
@@ -68,7 +68,7 @@ class RawSocket:
         await self.writer.drain()
 
     async def frame(self) -> tuple[int, bytes]:
-        """The first byte and the payload of the next frame."""
+        """Read the next frame and return its first byte and payload."""
         async with asyncio.timeout(60):
             first, size = await self.reader.readexactly(2)
             if size == 126:
@@ -78,14 +78,14 @@ class RawSocket:
             return first, await self.reader.readexactly(size)
 
     async def message(self) -> dict[str, Any]:
-        """The next message, which must be a text that is not compressed."""
+        """Read the next message, which must be uncompressed text."""
         first, payload = await self.frame()
         assert first == 0x81
         result: dict[str, Any] = json.loads(payload)
         return result
 
     async def rest(self) -> tuple[list[dict[str, Any]], int, str]:
-        """All messages up to the close frame, and its code and reason."""
+        """Read up to the close frame, and return the messages, close code and reason."""
         messages = []
         while (frame := await self.frame())[0] == 0x81:
             messages.append(json.loads(frame[1]))

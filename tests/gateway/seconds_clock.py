@@ -2,7 +2,7 @@
 
 
 class SecondsClock:
-    """Call it for the time."""
+    """A callable fake clock."""
 
     def __init__(self, now_s: float) -> None:
         self.now_s = now_s

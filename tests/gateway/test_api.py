@@ -43,7 +43,7 @@ def node_gateway(status: Any = lambda: EXAMPLES["status"], **options: Any) -> No
 
 @pytest.fixture(autouse=True)
 def patience(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A busy machine must not exceed the gateway's time limits."""
+    """Raise the gateway's timeouts so that they do not expire on a busy machine."""
     monkeypatch.setattr("helios_gateway.node.callback_runner.TIME_LIMIT_S", 600)
     monkeypatch.setattr("helios_gateway.api._EXIT_S", 600)
 

@@ -1,4 +1,4 @@
-"""A failed task of the gateway must not leave sockets that look alive."""
+"""A failed gateway task must not leave sockets that look alive."""
 
 import asyncio
 

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="elsewhere Qt ne
 
 @pytest.fixture(autouse=True)
 def _bare_system(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A normal user with X11. Two libraries are missing until the file `installed` exists."""
+    """Simulate a normal user with X11. Two libraries are missing until the file `installed` exists."""
     lacking = {"libGL.so.1", "libxcb-cursor.so.0"}
     monkeypatch.setattr(system_libraries, "_can_load", lambda name: name not in lacking or Path("installed").exists())
     monkeypatch.setattr(os, "geteuid", lambda: 1000)

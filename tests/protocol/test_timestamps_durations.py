@@ -80,7 +80,7 @@ def test_invalid_duration_is_none(text: str) -> None:
     ],
 )
 def test_durations_are_formatted_like_go(duration_ns: int, text: str) -> None:
-    """The cases of Go's own test of `Duration.String`."""
+    """The cases come from Go's own `Duration.String` test."""
     assert format_duration(duration_ns) == text
 
 

@@ -6,13 +6,13 @@ from tests.support.reducer_driver import latency, peer
 
 
 class Ring:
-    """`count` members, or those that are named, each with its own gateway; the first leads."""
+    """A cluster of `count` members, or the given `names`, each with its own gateway. The first is the leader."""
 
     def __init__(self, count: int = 3, names: tuple[str, ...] = ()) -> None:
         self.names = names or tuple(f"node{number + 1}" for number in range(count))
         self.fake = FakeCluster()
         self.leaders = {self.names[0]: 4}
-        """Who says that it leads which term."""
+        """Maps each node that claims leadership to its term."""
         self.down: frozenset[str] = frozenset()
         self.stuck: frozenset[str] = frozenset()
         self.commit = 104_000
@@ -22,7 +22,7 @@ class Ring:
         self.beat()
 
     def beat(self, beats: int = 1, entries: int = 120) -> None:
-        """Let five seconds pass, in which so many entries are committed; then all gateways send status and latency."""
+        """For each beat, advance five seconds, commit `entries` entries, and send status and latency messages."""
         for _beat in range(beats):
             self.fake.wait(5)
             self.commit += entries

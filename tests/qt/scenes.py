@@ -40,7 +40,7 @@ Pixels = npt.NDArray[np.int16]
 
 
 def check_scene(name: str, *parts: QWidget, picture: QWidget | None = None) -> None:
-    """Fail unless the texts of `parts`, and the pixels of `picture`, are those that are stored under this name."""
+    """Assert that the text of `parts` and the pixels of `picture` match the named snapshot."""
     check_text(name, scene_lines(*parts))
     if picture is not None:
         check_picture(name, picture.grab().toImage())
@@ -54,7 +54,7 @@ def scene_lines(*parts: QWidget) -> list[str]:
 
 
 def check_text(name: str, lines: list[str]) -> None:
-    """Fail unless these lines are stored under this name."""
+    """Assert that the lines match the named snapshot."""
     path = _FOLDER / f"{name}.txt"
     text = "".join(f"{line}\n" for line in lines)
     if _IS_RENEWING:
@@ -63,7 +63,7 @@ def check_text(name: str, lines: list[str]) -> None:
 
 
 def check_picture(name: str, image: QImage) -> None:
-    """Fail unless a picture like this one is stored under this name."""
+    """Assert that the image matches the named snapshot within the tolerance."""
     if _IS_RENEWING:
         image.save(str(_FOLDER / f"{name}.png"))
     new = _pixels(image)
@@ -79,7 +79,7 @@ def _pixels(image: QImage) -> Pixels:
 
 
 def _unmatched(picture: Pixels, other: Pixels) -> npt.NDArray[np.bool_]:
-    """Return where a picture is much brighter than all nearby pixels of the other one."""
+    """Return a mask of the pixels in `picture` that are much brighter than all nearby pixels in `other`."""
     for axis in (0, 1):
         other = np.maximum.reduce([np.roll(other, shift, axis) for shift in range(-_SHIFT_PX, _SHIFT_PX + 1)])
     return np.asarray((picture > other + _SHADE).any(axis=2))

@@ -44,13 +44,13 @@ pytestmark = pytest.mark.slow
 STATES: Final = ("start", "live", "fault", "faults", "why", "node", "event", "paused", "incident", "file", "clusters")
 _POLL_S: Final = 0.02
 RESETS: Final = ("menu View > Go live", "menu View > Reset the layout")
-"""These are clicked only while paused, with a moved splitter: elsewhere there is nothing to reset."""
+"""Controls that are tested only while paused with a moved splitter. Other states have nothing to reset."""
 Control = tuple[str, Callable[[], None]]
-"""A name, and how to click it."""
+"""A control's name and a function that clicks it."""
 
 
 class Visit:
-    """A window. What it asks of the fake program counts as visible, because a real one shows it."""
+    """Driver for a window. Requests to the fake backend count as visible effects, since a real one would show them."""
 
     def __init__(self, folder: Path, fake: FakeCluster) -> None:
         for left_over in QApplication.topLevelWidgets():  # it would count as the effect of every click
@@ -72,7 +72,7 @@ class Visit:
         self.window.resize(1280, 800)
 
     async def enter(self, state: str) -> None:
-        """Bring the window to one of `STATES`. Filters and settings stay as the clicks have left them."""
+        """Put the window into one of `STATES`. Filters and settings changed by earlier clicks are kept."""
         window = self.window
         monitor = self._summary.monitor
         navigator = window.view.navigator
@@ -115,7 +115,7 @@ class Visit:
         await self.settle()
 
     async def settle(self) -> None:
-        """Wait until the window has read all that it wants, or waits for the user."""
+        """Wait until the window has finished loading or is waiting for user input."""
         async with asyncio.timeout(60):
             for _round in range(2):
                 self.window.throttle.refresh()
@@ -135,7 +135,10 @@ class Visit:
         return [other for other in QApplication.topLevelWidgets() if other.isVisible() and other is not self.window]
 
     def look(self) -> tuple[QImage, object]:
-        """Return what the user sees, without hover and focus, which a dead control gets too. Fields keep it."""
+        """Capture the window's visible state.
+
+        Hover and focus are cleared first, since dead controls receive them too. Text fields keep their focus.
+        """
         window = self.window
         host = self._host
         monitor = self._summary.monitor
@@ -160,14 +163,14 @@ class Visit:
             other.close()
 
     async def close(self) -> None:
-        """Close the window, and undo what it did to the cluster."""
+        """Close the window and undo its changes to the cluster."""
         await self._stack.aclose()
         QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
         self._summary.monitor.subscribe(self._topics)
 
 
 def controls(window: MainWindow) -> dict[str, Callable[[], None]]:
-    """Return all that is enabled and drawn. Those whose names differ only in numbers count as one."""
+    """Return all enabled, visible controls, deduplicating names that differ only in numbers."""
     window.commands.update_checks()
     all_controls = [*_entries(window, window.menuBar().actions(), ())]
     for widget in window.findChildren(QWidget):
@@ -183,7 +186,7 @@ def controls(window: MainWindow) -> dict[str, Callable[[], None]]:
 
 
 def _is_chosen(button: QAbstractButton) -> bool:
-    """Whether it is the current one of some tabs or choices."""
+    """Return whether the button is the selected option in a group of tabs or choices."""
     return button.isChecked() and (button.autoExclusive() or button.group() is not None)
 
 
@@ -210,7 +213,7 @@ def _rows(view: QAbstractItemView) -> Iterator[Control]:
 async def dead_controls(
     qapp: QApplication, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> AsyncIterator[Callable[..., Awaitable[list[str]]]]:
-    """Give a function that clicks through states, and returns the controls that did nothing."""
+    """Yield a function that clicks the controls in the given states and returns any that had no effect."""
     urls: list[QUrl] = []
     monkeypatch.setattr(QDesktopServices, "openUrl", urls.append)
     cluster = GalleryCluster(*NODES, appender=await open_recorder(tmp_path / "journal"), environment="DEMO")

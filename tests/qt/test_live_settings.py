@@ -8,5 +8,5 @@ from helios_desktop.qt.live_settings import FileWatcher
 
 
 def test_an_inaccessible_folder_is_no_error(qapp: QApplication, tmp_path: Path) -> None:
-    """A name that is too long fails as a denied permission does, even for root."""
+    """An overlong name simulates a permission error, and works even as root."""
     FileWatcher([tmp_path / ("a" * 300) / "settings.toml"], qapp).deleteLater()

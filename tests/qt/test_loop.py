@@ -24,7 +24,7 @@ pytestmark = pytest.mark.slow
 
 
 def run_program(body: str) -> subprocess.CompletedProcess[str]:
-    """Run a `main` on the loop, in a process of its own."""
+    """Run a `main` function on the event loop in a subprocess."""
     program = "import asyncio, os, signal, sys\n"
     program += "from PySide6.QtCore import QTimer\nfrom PySide6.QtWidgets import QApplication\n"
     program += "from helios_desktop.qt.loop import run\n"

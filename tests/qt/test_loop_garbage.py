@@ -21,7 +21,7 @@ class ReferenceCycle(QObject):
 
 
 def allocate(allocations: list[list[int]], count: int) -> None:
-    """What makes Python collect by itself, many times over."""
+    """Allocate objects to trigger automatic garbage collection repeatedly."""
     allocations += [[number] for number in range(count)]
 
 

@@ -28,20 +28,20 @@ from tests.support.waiting import until
 
 @pytest.fixture
 def fake(recorded: FakeCluster) -> FakeCluster:
-    """Give a recorded cluster that has had an election."""
+    """Provide a recorded cluster that has had an election."""
     return recorded
 
 
 @pytest.fixture
 async def window(fake: FakeCluster, demo: FakeDemo, window: MainWindow) -> MainWindow:
-    """Give a window that watches it."""
+    """Provide a window that monitors the cluster."""
     show(window.view, fake.monitor, demo)
     return window
 
 
 @pytest.fixture
 async def paused_window(window: MainWindow, fake: FakeCluster) -> MainWindow:
-    """Give the same, gone back to the middle of the second run."""
+    """Return the window, paused in the middle of the second run."""
     window.view.navigator.select_time(fake.now_ns - 30 * NS)
     await wait_for_selection(window)
     return window
@@ -125,13 +125,13 @@ async def test_recording_closes_if_nothing_is_live(window: MainWindow, fake: Fak
 
 
 class SameJournal(SpyMonitor):
-    """A monitor that continues the journal of the one before, as after a new password."""
+    """A monitor that reuses its predecessor's journal, as after a password change."""
 
     journal: Path | None = None
 
     @property
     def recording_path(self) -> Path | None:
-        """The journal."""
+        """Path to the journal."""
         return self.journal
 
 
@@ -335,7 +335,7 @@ async def test_replay_error_is_shown_and_live_continues(paused_window: MainWindo
 
 
 def spoil(path: Path) -> None:
-    """Overwrite all of it but the header. A change lets readers drop the pages that they have in memory."""
+    """Corrupt everything except the file header. A prior write invalidates the readers' page caches."""
     with closing(sqlite3.connect(path)) as connection, connection:
         connection.execute("UPDATE run SET program = program")
     for part in (path, Path(f"{path}-wal")):

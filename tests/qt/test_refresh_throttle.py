@@ -34,7 +34,7 @@ class ThrottleStage:
         self.count += 1
 
     def show(self, qtbot: QtBot) -> None:
-        """Show it, and let the refresh of being shown pass."""
+        """Show the window and wait for the initial refresh."""
         self.window.show()
         qtbot.waitUntil(lambda: self.count == 1)
 

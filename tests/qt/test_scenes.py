@@ -33,7 +33,7 @@ SPIKE_S = START_S + 125
 
 
 def report(fake: FakeCluster, seconds: int, leader: str = "node2", slow_ms: float = 0, but: str = "") -> None:
-    """Let each node except one report every 5 s. node1 leads in term 4, and node2 in term 5."""
+    """Send reports every 5 s from all nodes except `but`. node1 leads in term 4, and node2 in term 5."""
     for _period in range(seconds // 5):
         fake.wait(5)
         age_s = round(fake.now_s - START_S)
@@ -193,7 +193,7 @@ async def test_node_range_and_past_incident(window: MainWindow) -> None:
 
 
 class Tour:
-    """Notes what each step of a user changes on the screen, for one comparison at the end."""
+    """Recorder of the on-screen changes after each user action, for a single comparison at the end."""
 
     def __init__(self, window: MainWindow) -> None:
         self.window = window
@@ -202,20 +202,20 @@ class Tour:
         QApplication.clipboard().clear()
 
     async def after(self, step: str) -> None:
-        """Note a step that was just taken, and its effect."""
+        """Record a completed step and its effect."""
         await settle(self.window)
         before, self._shown = self._shown, self._read()
         changes = list(unified_diff(before, self._shown, n=0))[2:]
         self.lines += [f"## {step}", *(line for line in changes if not line.startswith("@"))]
 
     async def press(self, *all_keys: str) -> None:
-        """Press these keys, each as one step."""
+        """Press each key combination as a separate step."""
         for keys in all_keys:
             user.press(self.window, keys)
             await self.after(keys)
 
     async def choose(self, title: str) -> None:
-        """Note the open menu, and click an entry."""
+        """Record the open menu's contents and click an entry."""
         menu = QApplication.activePopupWidget()
         assert isinstance(menu, QMenu)
         self.lines.append(f"menu: {'; '.join(map(str.strip, scene_lines(menu)))}")
@@ -223,7 +223,7 @@ class Tour:
         await self.after(title)
 
     def point_everywhere(self) -> None:
-        """Note the tool tips of the lanes, and those of the first graph except its values."""
+        """Record the tooltips of the lanes and the first graph, excluding the graph's values."""
         charts = self.window.panels.charts
         top = round(charts.drawn[0].area.top()) if charts.drawn else round(charts.axis_area.top())
         for y in range(12, top + 20, 16):

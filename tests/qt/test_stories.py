@@ -31,11 +31,11 @@ STORIES: Final = {
     "sidecar-one": ("sidecar-only-leader-watched-followers-killed", (19, 45, 89)),
     "sidecar-idle": ("sidecar-two-gateways-down-idle", (19, 45, 84)),
 }
-"""The recording of each story, and the seconds at which the window is read."""
+"""Each story's recording, and the times in seconds at which to capture the window's text."""
 
 
 async def read_window(window: MainWindow) -> list[str]:
-    """Return headline, cards, rows, and *Why?* if that is offered."""
+    """Return the text of the headline, cards, rows and, if available, *Why?*."""
     view = window.view
     panels = window.panels
     await settle(window)

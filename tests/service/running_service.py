@@ -30,12 +30,12 @@ class Manager:
         self._socket.setblocking(False)
 
     async def result(self) -> list[str]:
-        """The lines of the next datagram."""
+        """Receive the next datagram and return its lines."""
         async with asyncio.timeout(60):
             return (await asyncio.get_running_loop().sock_recv(self._socket, 4096)).decode().split("\n")
 
     def has_more(self) -> bool:
-        """Whether a datagram waits; it is dropped."""
+        """Return whether a datagram is pending, and discard it."""
         try:
             self._socket.recv(4096)
         except BlockingIOError:
@@ -49,7 +49,7 @@ class Manager:
 
 @dataclass
 class Running:
-    """A service that runs, and a session with its gateway. `result` is what SIGHUP will read."""
+    """A running service and a client session for its gateway. `result` supplies the configuration loaded on SIGHUP."""
 
     service: GatewayService
     gateway: Gateway
@@ -63,7 +63,7 @@ class Running:
         return self.gateway.ports["node1"].url
 
     async def open(self, account: dict[str, str] = ADMIN) -> aiohttp.ClientWebSocketResponse[bool]:
-        """A socket that has had its first status."""
+        """Open a WebSocket and consume the initial status message."""
         headers = {"Authorization": f"Bearer {await log_in(self.url, **account)}"}
         websocket = await self.http.ws_connect(f"{self.url}/ws/cluster", headers=headers, autoclose=False)
         assert (await websocket.receive_json(timeout=60))["type"] == "status"

@@ -154,7 +154,7 @@ async def test_invalid_configuration_is_logged_and_changes_nothing(caplog: pytes
 
 
 def test_reload_applies_all_reloadable_keys() -> None:
-    """What `is_reloadable` promises must be read somewhere after a reload: a new promise has to be added here."""
+    """Every `is_reloadable` setting must be reread after a reload. Add new reloadable settings here."""
     reloadable_keys = {
         ("server", "allowed_origins"),
         ("server", "allowed_hosts"),

@@ -49,14 +49,14 @@ def export(path: Path) -> None:
 
 @pytest.fixture
 def home(tmp_path: Path) -> Path:
-    """The folder of another user."""
+    """Create a directory owned by another user."""
     (tmp_path / "home").mkdir()
     return given_away(tmp_path / "home")
 
 
 @pytest.fixture
 def victim(tmp_path: Path) -> Path:
-    """An empty file of root, which SQLite would take for a new database."""
+    """Create an empty root-owned file, which SQLite would treat as a new database."""
     (tmp_path / "victim").touch()
     (tmp_path / "victim").chmod(0o644)
     return tmp_path / "victim"

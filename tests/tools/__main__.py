@@ -13,8 +13,9 @@ ROOT: Final = Path(__file__).parents[2]
 class Tool(NamedTuple):
     """A subcommand.
 
-    command:  what it runs in the folder of the project, before the user's arguments
-    has_help: that program explains its own options
+    Attributes:
+        command: The command to run in the project root. The user's arguments are appended.
+        has_help: Whether the command provides its own help.
     """
 
     summary: str

@@ -39,7 +39,7 @@ _SCREEN: Final = Path(__file__).parents[1] / "screen.json"
 
 
 class Camera:
-    """Saves the window, with its popovers and dialogs, as `frames`."""
+    """Captures screenshots of the window, including popovers and dialogs, into `frames`."""
 
     def __init__(self, window: MainWindow, folder: Path) -> None:
         self._window = window
@@ -47,7 +47,7 @@ class Camera:
         self.frames: list[Path] = []
 
     async def watch(self, frames: int, pointer: QPoint | None = None, every_s: float = _FRAME_S) -> None:
-        """Take frames, by default in real time. `pointer` is a position on the screen, which gets a ring."""
+        """Capture frames, in real time by default. Draw a ring at the screen position `pointer`, if given."""
         window = self._window
         for _frame in range(frames):
             await asyncio.sleep(every_s)
@@ -64,7 +64,7 @@ class Camera:
             picture.save(str(self.frames[-1]))
 
     async def click(self, widget: QWidget, frames: int, at: QPoint | None = None) -> None:
-        """Point at a place in a widget, by default its middle, click it, and watch what follows."""
+        """Highlight and click a position in a widget (by default, its centre), then capture the result."""
         await self.watch(1, widget.mapToGlobal(widget.rect().center() if at is None else at))
         user.click(widget, at)
         await self.watch(frames)

@@ -41,7 +41,7 @@ async def _keep_writing(cluster: Cluster) -> NoReturn:
 
 
 async def record(folder: Path) -> list[Observation]:
-    """Observe three members, while the disk of the leader is slow for some time."""
+    """Record three members while the leader's disk is temporarily slow."""
     cluster = Cluster(folder)
     observations = list[Observation]()
     try:
@@ -63,7 +63,7 @@ async def record(folder: Path) -> list[Observation]:
 
 
 def main() -> None:
-    """Write it to the resources."""
+    """Write the example recording to the package resources."""
     with tempfile.TemporaryDirectory() as folder:
         observations = asyncio.run(record(Path(folder)))
     target = Path(str(files("helios_resources"))) / "example.json.xz"

@@ -12,12 +12,12 @@ CHANGED: Final = "the history has changed: run `python -m tests.tools histories`
 
 
 def text_file(path: Path) -> Path:
-    """Return the file with the history of a recording."""
+    """Return the path to a recording's history file."""
     return path.with_name(path.name.removesuffix(replay.SUFFIX) + ".txt")
 
 
 def lab_text(run: replay.Run, history: History) -> str:
-    """Return the text of a run of the lab, given the history of its first monitor."""
+    """Format a lab run as text, given its first monitor's history."""
     text = history.text(truth_lines(run.truth))
     if not run.late:
         return text

@@ -40,7 +40,7 @@ _THIS: Final = (sys.executable, "-W", "error", "-m", "tests.tools.hostile_etcd")
 
 
 async def _serve(attack: str, members: int) -> None:
-    """Print the ports of a healthy and of a hostile cluster. Attack after a line on stdin, until that ends."""
+    """Serve a cluster and print its first port. Start attacking after a line on stdin, and stop at EOF."""
     is_attacking = False
 
     def respond(asked: RawRequest) -> Iterable[bytes]:
@@ -73,7 +73,7 @@ class _Errors(logging.Handler):
         self.found: list[str] = []
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Keep the message."""
+        """Store the log message."""
         self.found.append(self.format(record))
 
 
@@ -82,7 +82,7 @@ def _peak_mib() -> float:
 
 
 async def _watch(attack: str, members: int, seconds: float, folder: Path) -> bool:
-    """Print a line about the attack. Return whether it did no harm."""
+    """Print a one-line result for the attack, and return whether it was harmless."""
     errors = _Errors()
     sessions = min(members, 1 + MAX_DISCOVERED_SESSIONS)
     logging.getLogger().addHandler(errors)

@@ -51,7 +51,7 @@ _TURNS: Final = 30
 
 
 def follower() -> FakeCluster:
-    """One gateway, of a follower: it knows neither its leader nor anything of the others."""
+    """Return a cluster seen through a single follower's gateway, which knows nothing of the leader or other nodes."""
     fake = FakeCluster("http://10.20.0.11:8443", name="10.20.0.11:8443", environment="", start_s=CAPTURED_S)
     replay(fake, "steady_follower_60s_header.jsonl", GATEWAYS["node-1"], 60.0)
     return fake
@@ -61,7 +61,7 @@ def follower() -> FakeCluster:
 
 
 async def election(_folder: Path) -> FakeCluster:
-    """The leader was stopped half a minute ago, and another one leads."""
+    """Return a cluster that has a new leader after the old one was stopped 30 s ago."""
     cluster = FakeDemoCluster()
     await cluster.run(110)
     await cluster.fault(Stop(cluster.leader))
@@ -70,7 +70,7 @@ async def election(_folder: Path) -> FakeCluster:
 
 
 async def tutorial(folder: Path, *, stops_leader: bool = False) -> FakeCluster:
-    """The demo with its journal and its history: a leader that was stopped, and a latency spike."""
+    """Return the demo cluster with a journal whose history includes a stopped leader and a latency spike."""
     cluster = FakeDemoCluster(appender=await _open_recorder(folder), settings=DEMO_SETTINGS)
     await cluster.run(125 if stops_leader else 155)  # in all, just under five minutes, which fills the graphs
     first = cluster.leader
@@ -117,7 +117,7 @@ async def _open_recorder(folder: Path) -> JournalAppender:
 
 
 async def no_quorum(_folder: Path) -> FakeCluster:
-    """Two of three are stopped."""
+    """Return a cluster with two of its three nodes stopped."""
     cluster = FakeDemoCluster()
     await cluster.run(100)
     first, second = [node for node in cluster.cluster.members() if node != cluster.leader]
@@ -129,7 +129,7 @@ async def no_quorum(_folder: Path) -> FakeCluster:
 
 
 async def cut_off(_folder: Path) -> FakeCluster:
-    """The leader no longer reaches the others, which elect a new one."""
+    """Return a cluster whose leader is partitioned from the other nodes, which elect a new leader."""
     cluster = FakeDemoCluster()
     await cluster.run(100)
     await cluster.fault(Partition((cluster.leader,)))
@@ -141,12 +141,12 @@ async def cut_off(_folder: Path) -> FakeCluster:
 
 
 async def whole(window: MainWindow) -> QPixmap:
-    """All of it."""
+    """Capture the whole window."""
     return window.grab()
 
 
 async def panels(window: MainWindow, keys: tuple[str, ...]) -> QPixmap:
-    """Only these panels, which lie beside each other."""
+    """Capture only the given adjacent panels."""
     area = QRect()
     for part in (getattr(window.panels, key) for key in keys):
         area = area.united(QRect(part.mapTo(window, QPoint()), part.size()))
@@ -154,14 +154,14 @@ async def panels(window: MainWindow, keys: tuple[str, ...]) -> QPixmap:
 
 
 async def explained(window: MainWindow) -> QPixmap:
-    """The whole window with what *Why?* opens."""
+    """Capture the window with the *Why?* explanation open."""
     window.panels.show_why()
     await settle(window)
     return window.grab()
 
 
 async def message(window: MainWindow) -> QPixmap:
-    """The whole window after a click on the highest peak of the first graph."""
+    """Capture the window after clicking the first graph's highest peak."""
     table = window.panels.charts.labels.tables[0]
     user.click_row(table, highest_peak(window.panels.charts))
     await until(lambda: "p99_value_ms" in window.panels.inspector.text.plain_text)
@@ -170,7 +170,7 @@ async def message(window: MainWindow) -> QPixmap:
 
 
 async def named_parts(window: MainWindow) -> QPixmap:
-    """The window without and with its side panel. Each part has a frame with the name of its file."""
+    """Capture the window without and with its side panel, outlining each part and naming its source file."""
     page = window.panels
     charts = window.panels.charts
     first = page.header, page.nodes, charts, page.timeline, page.graph_list
@@ -196,7 +196,7 @@ async def named_parts(window: MainWindow) -> QPixmap:
 
 
 async def labelled(window: MainWindow) -> QPixmap:
-    """The window with the names that its parts have in the guide."""
+    """Capture the window, labelling its parts with the names used in the guide."""
     page = window.panels
     picture = window.grab()
     with QPainter(picture) as painter:
@@ -228,7 +228,7 @@ def highest_peak(charts: GraphsPanel) -> QModelIndex:
 
 
 async def subscriptions(window: MainWindow) -> QPixmap:
-    """The whole window with the subscription toggles, which are a window of their own."""
+    """Capture the window with the subscription toggles, which are a separate top-level window."""
     button = window.panels.header.subscriptions
     button.open()
     await settle(window)
@@ -240,7 +240,7 @@ async def subscriptions(window: MainWindow) -> QPixmap:
 
 
 async def settle(window: MainWindow) -> None:
-    """Layouts settle within a few turns of the loop; each refresh draws the same instant."""
+    """Run a few event loop iterations to let layouts settle. Each refresh draws the same instant."""
     source = window.view.source
     if source is not None and source.recording_path is not None:
         await until(lambda: window.panels.timeline.page.rows)
@@ -254,7 +254,13 @@ async def settle(window: MainWindow) -> None:
 
 @dataclass(frozen=True)
 class DocsPicture:
-    """start: the cluster, with a folder for its journal; take: what is to be seen of the window on it, of this size."""
+    """A screenshot definition.
+
+    Attributes:
+        start: Creates the cluster, given a folder for its journal.
+        take: Captures the relevant part of the window.
+        size: The window size.
+    """
 
     start: Callable[[Path], Awaitable[FakeCluster]]
     take: Callable[[MainWindow], Awaitable[QPixmap]] = whole
@@ -285,7 +291,7 @@ PICTURES: Final[dict[str, DocsPicture]] = {
 
 
 async def draw(app: QApplication, picture: DocsPicture, path: Path) -> None:
-    """Write one."""
+    """Render a screenshot and save it to `path`."""
     with tempfile.TemporaryDirectory(prefix="helios-") as home:
         settings = QSettings(f"{home}/window.ini", QSettings.Format.IniFormat)
         host = FakeHost(Path(home))
@@ -303,7 +309,7 @@ async def draw(app: QApplication, picture: DocsPicture, path: Path) -> None:
 
 
 def main(arguments: list[str]) -> int:
-    """Arguments: the folder, and the names of the pictures to create; all of them without names."""
+    """Generate screenshots. `arguments` is the output folder, followed by screenshot names (by default, all)."""
     os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
     folder = Path(arguments[0])
     names = arguments[1:]

@@ -19,7 +19,7 @@ WORST: Final = 10
 
 
 def main() -> int:
-    """Run the faults on all cores, and print the table; 1 if anything false was said."""
+    """Run the faults on all cores and print the table. Return 1 if any statement was false."""
     parser = argparse.ArgumentParser("python -m tests.tools simulate-faults", description=__doc__)
     parser.add_argument("--faults", type=int, default=500, help="number of random faults (default: %(default)s)")
     parser.add_argument("--kind", choices=KINDS, default="", help="only this kind of fault")
@@ -54,12 +54,12 @@ def _run(task: tuple[int, str, str, bool]) -> list[Result]:
 
 
 def title(result: Result) -> str:
-    """Return what identifies a run."""
+    """Return a label that identifies a run."""
     return f"seed {result.seed}, {result.variant}, {result.connections}: {result.plan}"
 
 
 def print_table(results: Iterable[Result]) -> None:
-    """Print the shares per kind of fault, variant and connections, and per statement."""
+    """Print the false, unknown and correct rates by fault kind, variant and connections, and by statement."""
     rows: dict[tuple[str, str, str], Tally] = defaultdict(Tally)
     for result in results:
         for statement, tally in result.tallies.items():
@@ -73,7 +73,7 @@ def print_table(results: Iterable[Result]) -> None:
 
 
 def print_incidents(results: Iterable[Result]) -> None:
-    """Print how many runs had the right incidents, per kind of fault and connections, and the first wrong ones."""
+    """Print the number of runs with correct incidents by fault kind and connections, then the first failures."""
     rows: dict[tuple[str, str], IncidentTally] = defaultdict(IncidentTally)
     errors = []
     for result in results:

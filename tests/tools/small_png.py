@@ -9,11 +9,11 @@ from PySide6.QtGui import QImage
 COLOURS: Final = 256
 _ROUNDS: Final = 8
 _MOST: Final = 6_000
-"""Different colours that are looked at, the most frequent ones."""
+"""Maximum number of distinct colours to consider, most frequent first."""
 
 
 def save_small(picture: QImage, path: Path) -> None:
-    """Write it as a PNG of the colours that come nearest to its own. The same picture gives the same file."""
+    """Save an image as a PNG with a best-fit palette. The output is deterministic."""
     rgb = picture.convertToFormat(QImage.Format.Format_RGB32)
     pixels = np.frombuffer(rgb.constBits(), np.uint32).reshape(rgb.height(), rgb.width()) & 0xFFFFFF
     unique_colours, counts = np.unique(pixels, return_counts=True)
@@ -29,7 +29,7 @@ def save_small(picture: QImage, path: Path) -> None:
 
 
 def _palette(colours: np.ndarray, counts: np.ndarray) -> np.ndarray:
-    """The most frequent ones, moved to the middle of the nearest ones (k-means)."""
+    """Compute a palette with k-means, seeded with the most frequent colours."""
     palette = colours[:COLOURS].copy()
     # Roots, so that the signs on a large ground keep their colours.
     weights = np.sqrt(counts)

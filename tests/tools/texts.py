@@ -85,7 +85,7 @@ def _as_journal(fixture: Path, scratch: Path) -> Path:
 
 
 def _sampled_states(observations: Sequence[Observation]) -> list[ClusterState]:
-    """Return the state at each new verdict, every few seconds in between, and at the end."""
+    """Return the state at each health status change, every few seconds in between, and at the end."""
     state = ClusterState()
     states = [state]
     for observation in observations:
@@ -104,7 +104,7 @@ def _verdicts(states: Sequence[ClusterState], timeline: Timeline) -> Iterator[st
 
 
 def _explanations(states: Sequence[ClusterState], timeline: Timeline) -> Iterator[str]:
-    """Yield the texts of *Why?* for each incident, while it lasts and at the end."""
+    """Yield each incident's *Why?* text, both while it is ongoing and at the end."""
     ongoing_incidents = [(incident, state) for state in states for incident in state.open_incidents]
     final = [(incident, states[-1]) for incident in timeline.incidents()]
     for incident, state in ongoing_incidents + final:

@@ -16,7 +16,7 @@ _ACCEPTANCE_TESTS: Final = ("tests/test_acceptance.py", "-o", "qt_log_ignore=Ena
 
 
 def _install() -> None:
-    """Create what is missing, and update the packages. The project is linked, not copied."""
+    """Install missing components and update the packages. The project is installed in editable mode."""
     for packages in ("--requirements=requirements.lock", "--editable=."):
         if code := subprocess.call([_SCRIPTS / "install-python.sh", _PYTHON, packages]):
             sys.exit(code)

@@ -25,7 +25,7 @@ START_NS = 1_705_314_600_123_456_789
 
 
 class ScriptedCheck:
-    """Replaces `connection_check.check`: yields the results of each gateway, and can then wait until it is closed."""
+    """Stub for `connection_check.check` that yields scripted results, then optionally blocks until closed."""
 
     def __init__(self, results: Mapping[str, Sequence[CheckResult]], *, waits: bool = False) -> None:
         self._results = results
@@ -55,7 +55,7 @@ Run = Callable[..., Any]
 
 @pytest.fixture
 def run(monkeypatch: pytest.MonkeyPatch) -> Run:
-    """Runs the command with scripted results."""
+    """Return a function that runs the command with scripted results."""
 
     async def running(
         script: ScriptedCheck, gateways: Sequence[str], out: OutputStream, err: OutputStream, *, as_json: bool = False

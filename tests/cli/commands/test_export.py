@@ -1,4 +1,4 @@
-"""`export` and `report` of a scripted cluster and of a recording."""
+"""Tests for `export` and `report`, using a scripted cluster and a recording."""
 
 import asyncio
 import io
@@ -49,7 +49,7 @@ async def run(
 
 @pytest.fixture
 def recording(tmp_path: Path) -> Path:
-    """A minute with an election in the middle."""
+    """A one-minute recording with an election halfway through."""
     path = tmp_path / "in" / "a.helios"
     write_journal(path, scenario(60, elections=(30,)))
     return path

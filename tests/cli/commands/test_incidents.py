@@ -1,4 +1,4 @@
-"""`incidents` of recordings and of live clusters."""
+"""Tests for the `incidents` command on recordings and live clusters."""
 
 import asyncio
 import io
@@ -27,7 +27,7 @@ pytestmark = pytest.mark.slow
 
 
 def run(driver: ReducerDriver, seconds: int, *stopped_nodes: str) -> None:
-    """Let time pass. The leader reports every 5 s when each member last responded."""
+    """Advance the clock, with the leader reporting each member's last contact every 5 s."""
     for node in stopped_nodes:
         driver.frame(node, "error", STOPPED)
     for second in range(1, seconds + 1):
@@ -38,7 +38,7 @@ def run(driver: ReducerDriver, seconds: int, *stopped_nodes: str) -> None:
 
 @pytest.fixture
 def observations() -> list[Observation]:
-    """Two incidents, each 100 s after the one before. The second one is not over."""
+    """Observations of two incidents 100 s apart, the second of which is ongoing."""
     driver = three_node_driver()
     run(driver, 20)
     run(driver, 20, "node2")

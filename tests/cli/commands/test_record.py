@@ -1,4 +1,4 @@
-"""`record` of a scripted cluster: one complete file, and existing files are safe."""
+"""Tests that `record` writes one complete file and protects existing files, using a scripted cluster."""
 
 import asyncio
 import io

@@ -23,7 +23,7 @@ NIGHT = datetime.fromisoformat("2026-12-18T23:00:00+00:00")
 
 
 class ClusterWithMonitor(ReducerDriver):
-    """A cluster with a monitor, whose three gateways report every 5 s, and its alerts."""
+    """A monitored cluster with alert tracking. Its three gateways report every 5 s."""
 
     def __init__(self, settings: AlertSettings, path: Path | None = None) -> None:
         super().__init__()
@@ -61,7 +61,7 @@ class ClusterWithMonitor(ReducerDriver):
         return ()
 
     def run(self, seconds: int, but: tuple[str, ...] = ()) -> None:
-        """Let time pass. The nodes in `but` are stopped."""
+        """Advance the clock, with the nodes in `but` stopped."""
         for node in but:
             self.frame(node, "error", STOPPED)
         for second in range(1, seconds + 1):

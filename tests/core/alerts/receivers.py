@@ -16,16 +16,16 @@ KEY = "SECRET-KEY"
 
 @pytest.fixture(autouse=True)
 def environment(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Remove proxy settings of the machine that runs the tests."""
+    """Clear the host's proxy settings."""
     for name in ("http_proxy", "https_proxy", "all_proxy", "no_proxy"):
         monkeypatch.delenv(name, raising=False)
         monkeypatch.delenv(name.upper(), raising=False)
 
 
 class Chat:
-    """A server with a webhook. It sends the `responses` one after another, and then 200.
+    """A webhook server that returns `responses` in order, and 200 afterwards.
 
-    rejected: it responds with 400 to notifications whose summary contains this
+    Notifications whose summary contains `rejected` get a 400 response.
     """
 
     def __init__(self) -> None:

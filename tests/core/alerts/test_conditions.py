@@ -27,7 +27,7 @@ START_NS = 1_800_000_000 * NS
 
 
 class ConditionSequence:
-    """Checks conditions once per second."""
+    """Test driver that evaluates alert conditions once per second."""
 
     def __init__(self) -> None:
         self.alerts = Alerts()
@@ -41,7 +41,7 @@ class ConditionSequence:
         unknown: frozenset[AlertKind] = frozenset(),
         severity: Severity = Severity.WARNING,
     ) -> list[Alert]:
-        """Keep these conditions for some seconds, and return the alerts that changed."""
+        """Hold the given conditions for `seconds` and return the alerts that changed."""
         conditions = tuple(Condition(kind, "", f"{kind}.", severity) for kind in kinds)
         updates: list[Alert] = []
         for _ in range(seconds):
@@ -163,7 +163,7 @@ def test_clock_rollback_delays_no_alert_or_resolution() -> None:
 
 
 class ClusterWithAlerts:
-    """A cluster whose gateways report every 5 s, and its alerts."""
+    """A cluster with alert tracking. Its gateways report every 5 s."""
 
     def __init__(self) -> None:
         self.driver = three_node_driver()
@@ -171,7 +171,7 @@ class ClusterWithAlerts:
         self.changed: list[Alert] = []
 
     def wait(self, seconds: int, leader: str = "node1", term: int = 1, but: tuple[str, ...] = ()) -> None:
-        """Let time pass. Nodes in `but` do not report."""
+        """Advance the clock. Nodes in `but` do not report."""
         for second in range(1, seconds + 1):
             events = self.driver.wait(1)
             report = find_conditions(self.driver.state, events)

@@ -22,9 +22,9 @@ FAILING = {"reachable": False, "consecutive_errors": 50, "sample_count": 10, "av
 
 
 class FaultyCluster:
-    """Simulates three nodes and the messages of their connected gateways, second by second, in one of the two forms.
+    """Second-by-second simulation of three nodes and their connected gateways.
 
-    A Go gateway stops with its node. Our own gateway continues, and reports that the node is stopped.
+    A Go gateway stops with its node, whereas our own gateway keeps running and reports the node as stopped.
     """
 
     def __init__(self, seed: int, *, is_go_gateway: bool, received: tuple[str, ...] = THREE) -> None:
@@ -42,7 +42,7 @@ class FaultyCluster:
         self.repair()
 
     def go(self, seconds: int) -> None:
-        """Let time pass. An election takes no time, and a status arrives every five seconds."""
+        """Advance the clock. Elections are instantaneous, and statuses arrive every five seconds."""
         for _ in range(seconds):
             self.second += 1
             self.driver.wait(1)
@@ -62,7 +62,7 @@ class FaultyCluster:
             self._connect(node)
 
     def break_something(self) -> None:
-        """Cause one fault of a node or a connection."""
+        """Inject a random node or connection fault."""
         node = self._rng.choice(THREE)
         match self._rng.choice(["stop", "restart", "cut off", "depose", "restore", "sleep"]):
             case "stop":
@@ -146,12 +146,12 @@ class FaultyCluster:
                 self.driver.frame(node, "latency", latency(*others))
 
     def _last_contact(self, node: str) -> dict[str, int]:
-        """Return when the node last responded, in the Unix time of its leader."""
+        """Return the node's last contact as a Unix timestamp on the leader's clock."""
         return {"last_contact_unix": self.driver.now_ns // NS if node in self._started else 0}
 
 
 def recovered_state(cluster: FaultyCluster, waits: list[int]) -> ClusterState:
-    """Cause a fault after each of these times, then repair everything and wait for a minute."""
+    """Inject a fault after each delay in `waits`, repair everything, and return the state a minute later."""
     for seconds in waits:
         cluster.go(seconds)
         cluster.break_something()

@@ -99,7 +99,7 @@ class Site:
         return tuple(replace(parse_address(self.servers[node].url), host=host) for node in nodes)
 
     async def advance(self, seconds: int) -> None:
-        """Let virtual time pass."""
+        """Advance virtual time."""
         for _ in range(seconds):
             if sum(server.is_running for server in self.servers.values()) >= 2:
                 for server in self.servers.values():
@@ -118,7 +118,7 @@ class Site:
         await self.fleet.open(replace(self.cluster.config, credentials=Credentials(token="new", is_typed=True)))
 
     async def change_password(self) -> None:
-        """Change the password at both ends."""
+        """Change the password on both the server and the client."""
         for server in self.servers.values():
             server.login["password"] = "new"
         await self.edit(credentials=Credentials(USERNAME, "new", is_typed=True))
@@ -137,7 +137,7 @@ class Site:
 
     @property
     def incidents(self) -> list[object]:
-        """The faults and the number of outages of each incident."""
+        """Each incident's faults and outage count."""
         bodies = (event.body for monitor in self.monitors for event in monitor.log.events(monitor.log.first))
         incidents = {body.key: body for body in bodies if isinstance(body, Incident)}.values()
         return [

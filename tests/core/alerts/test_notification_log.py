@@ -30,7 +30,7 @@ BLIND = Alert(1, "observer_lost", "", "No data.", Severity.WARNING, 0, 0)
 
 @st.composite
 def logs(draw: st.DrawFn) -> NotificationLog:
-    """Return the log of a gateway after some steps of the same alert."""
+    """Generate a gateway's notification log by applying random operations to a fixed alert."""
     entry = create_entry({}, BLIND, "prod", "")
     for step in draw(st.lists(st.sampled_from(["continue", "deliver", "vote", "over", "end"]), max_size=6)):
         channel = draw(st.sampled_from(AlertChannel))

@@ -39,7 +39,7 @@ async def running(settings: AlertSettings, path: Path | None = None) -> AsyncIte
 
 
 async def delivered(cluster: ClusterWithMonitor, chat: Chat) -> list[dict[str, Any]]:
-    """Wait until nothing is due, and return what has arrived since the last call."""
+    """Wait for all due notifications, and return the ones received since the last call."""
     await until(lambda: not cluster.notifier.due_count(AlertChannel.WEBHOOK))
     return [chat.bodies.get_nowait() for _ in range(chat.bodies.qsize())]
 

@@ -32,7 +32,7 @@ ONCE = ["active", "resolved"]
 
 
 class View(NamedTuple):
-    """What a recorder sees at one check."""
+    """A recorder's view of the cluster at one check."""
 
     state: ClusterState
     found: ConditionReport
@@ -46,7 +46,10 @@ def healthy() -> Monitor:
 
 
 def view(*troubles: str, text: str = "Trouble.", occurrence: int = 1) -> View:
-    """Return an incident with these troubles, or calm. The state is healthy, so it protects no alert from its end."""
+    """Return a view with an incident for the given problems, or without an incident if there are none.
+
+    The cluster state is healthy, so it never prevents an alert from resolving.
+    """
     names = frozenset(AlertProblem(name, occurrence) for name in troubles)
     condition = Condition("incident", "health", text, Severity.WARNING, due=names, named=names)
     return View(healthy().state, ConditionReport((condition,) if troubles else ()))
@@ -73,18 +76,18 @@ class Watchers:
         return Notifier(lambda: SETTINGS, None, is_sending=lambda: self.holder == number)
 
     def restart(self, number: int) -> None:
-        """Let a recorder forget all except its log."""
+        """Restart a recorder, keeping only its log."""
         log = self._notifiers[number].shared_log
         self._notifiers[number], self._alerts[number] = self._notifier(number), Alerts()
         self._notifiers[number].merge(log)
 
     def load(self, log: NotificationLog) -> None:
-        """Give all recorders a stored log."""
+        """Load a stored log into all recorders."""
         for notifier in self._notifiers:
             notifier.merge(log)
 
     def run(self, seconds: int, *views: View | None) -> list[str]:
-        """Let each recorder check its view, unless that is None. Return the statuses of all that was sent so far."""
+        """Check each recorder's view, skipping None. Return the statuses of all notifications sent so far."""
         for _second in range(seconds):
             self._second += 1
             received_logs = self._logs.popleft()
@@ -111,7 +114,10 @@ class Watchers:
 @pytest.mark.parametrize("is_orderly", [True, False])
 @pytest.mark.parametrize("seed", range(20))
 def test_random_disagreements_lease_changes_and_restarts(seed: int, *, is_orderly: bool) -> None:
-    """Orderly: all see the fault, and the lease is free until the log has arrived. Otherwise it can arrive twice."""
+    """Duplicate notifications are allowed unless the run is orderly.
+
+    In an orderly run, all recorders see the fault and the lease stays free until the log has propagated.
+    """
     rng = random.Random(seed)
     count = rng.choice((2, 3))
     delay = rng.randint(1, 4)
@@ -205,7 +211,7 @@ def test_recorder_without_data_does_not_affect_incident() -> None:
 
 
 def recovering() -> View:
-    """Return an incident whose trouble is over, in the 30 s before it closes."""
+    """Return a view of a recovered incident during the 30 s before it closes."""
     return View(healthy().state, ConditionReport((Condition("incident", "health", "Over.", Severity.NOTICE),)))
 
 
@@ -308,7 +314,7 @@ def views_of(observations: Sequence[Observation]) -> Iterator[View]:
 
 
 def sent_by(first: Sequence[View | None], second: Sequence[View | None], move: int) -> list[tuple[bool, int]]:
-    """Return whether each notification is an end, and its repeat. The lease moves at the check `move`."""
+    """Return `(is_resolution, repeat)` for each notification. The lease changes hands at check number `move`."""
     watchers = Watchers((0, 7), delay=1)
     for check, views in enumerate(zip(first, second, strict=True)):
         watchers.holder = int(check >= move)

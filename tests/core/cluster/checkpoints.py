@@ -19,7 +19,7 @@ def pack_checkpoint(state: Any) -> bytes:
 
 
 def relay_checkpoint(state: ClusterState, stored: bytes) -> Monitor:
-    """Return a monitor that got this checkpoint from a recorder."""
+    """Return a monitor that has received the checkpoint from a recorder."""
     monitor = Monitor(CONFIG, now_ns=lambda: state.now_ns, rng=random.Random(1))
     monitor.feed.on_relayed(Checkpoint(state.now_ns, 0, FOLD_VERSION, stored, new_samples(SeriesStore(), {})))
     return monitor

@@ -23,7 +23,7 @@ _FOLLOWING = 12
 
 @cache
 def real(source: str) -> tuple[list[Observation], ClusterState, list[Observation]]:
-    """Return observations, the state after them, and some that follow. etcd is in an incident."""
+    """Return `(applied observations, resulting state, next observations)`. The etcd state has an open incident."""
     if source == "etcd":
         data = lzma.decompress((files("helios_resources") / "example.json.xz").read_bytes())
         observations = msgspec.json.decode(data, type=list[Observation])
@@ -40,14 +40,14 @@ def real(source: str) -> tuple[list[Observation], ClusterState, list[Observation
 
 
 def mutated(state: ClusterState, every: int = 1, *, numbers: bool = True) -> Iterator[tuple[str, bytes]]:
-    """Yield what was changed, and the checkpoint. Of several observers or items, only the last one is changed."""
+    """Yield `(description, checkpoint)` for each mutation. Only the last of several observers or items is mutated."""
     document = json.loads(zlib.decompress(store(state)))
     for path in islice(_changed(document, list(document), "", numbers=numbers), 0, None, every):
         yield path, zlib.compress(msgspec.json.encode(document), 1)
 
 
 def _changed(parent: Any, keys: list[Any], path: str, *, numbers: bool) -> Iterator[str]:
-    """Change the values of these keys in place, one after the other, and undo each change afterwards."""
+    """Mutate each key's value in place, restoring it before moving on to the next key."""
     for key in keys:
         value = parent[key]
         child_path = f"{path}/{key}"

@@ -15,7 +15,7 @@ def report(
     reporting: tuple[str, ...] = THREE,
     is_writing: bool = True,
 ) -> ClusterHealth:
-    """Return the health after three more statuses of `reporting`, while `lost` do not respond to the leader."""
+    """Return the health after three more statuses from `reporting`. Nodes in `lost` do not respond to the leader."""
     since_s = driver.now_ns // NS
     commit = max((node.commit_index or 0 for node in driver.state.nodes.values()), default=0)
     for _number in range(3):
@@ -38,6 +38,6 @@ def monitored_driver(*gateways: str) -> ReducerDriver:
 
 
 def evaluated_state(driver: ReducerDriver) -> ClusterState:
-    """Return the state after a tick at the present time, so that the view has all reports."""
+    """Tick without advancing the clock, so that all reports are evaluated, and return the state."""
     driver.see(tick(driver.now_ns))
     return driver.state

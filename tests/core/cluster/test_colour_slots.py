@@ -12,7 +12,7 @@ from tests.support.reducer_driver import ReducerDriver
 
 
 def report_peers(driver: ReducerDriver, *peers: str) -> dict[str, MemberColour]:
-    """Let the leader list its peers, and return the members' colours."""
+    """Report the leader's peers and return the members' colours."""
     status = {"node_id": "node2", "state": "Leader", "leader": "node2", "term": 5, "commit_index": 9, "last_applied": 9}
     driver.frame("a", "status", status | {"peers": list(peers)})
     driver.wait(1)

@@ -12,7 +12,7 @@ CONFLICTS = {"split_brain", "member_lists_differ", "commit_regressed", "data_los
 
 
 def disputes(driver: ReducerDriver) -> list[str]:
-    """Return the causes of the incidents about conflicts, after the next tick."""
+    """Return the causes of the conflict incidents after the next tick."""
     driver.wait(1)
     causes = (event.body.cause for event in driver.events if isinstance(event.body, Incident))
     return list(dict.fromkeys(cause for cause in causes if cause in CONFLICTS))

@@ -14,7 +14,7 @@ ALL = (*VOTERS, "node4")
 
 
 def beat(driver: ReducerDriver, *, lost: tuple[str, ...] = (), learner: str = "Learner") -> None:
-    """Receive a status from every member, and from the leader when each of its peers last responded."""
+    """Receive a status from every member, and the peers' last contact times from the leader."""
     for node in ALL:
         if node not in lost:
             role = {"node1": "Leader", "node4": learner}.get(node, "Follower")

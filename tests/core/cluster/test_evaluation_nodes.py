@@ -20,7 +20,7 @@ from tests.support.reducer_driver import (
 
 
 def lead(driver: ReducerDriver, **of_node3: Any) -> None:
-    """Receive a status of the leader node1, at commit index 100, with these values for node3."""
+    """Receive a status from the leader node1, at commit index 100, with these values for node3."""
     driver.real_status("node1", "Leader", peers=[{"id": "node3", "address": "node3:7000", **of_node3}])
 
 

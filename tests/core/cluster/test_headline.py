@@ -67,7 +67,7 @@ def test_forwarded_port_that_has_ended_blames_no_member() -> None:
 
 
 def with_silent_nodes(size: int, monitored: int, silent: int, *, is_busy: bool = True) -> ReducerDriver:
-    """Return a cluster whose first nodes are watched. The last of those are not responding."""
+    """Return a cluster connected to its first `monitored` nodes, the last `silent` of which are unresponsive."""
     members = tuple(f"node{number}" for number in range(1, size + 1))
     driver = ReducerDriver(*members[:monitored])
     for period in range(7):

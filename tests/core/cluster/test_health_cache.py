@@ -38,14 +38,14 @@ QUICK_SEEDS = {*range(24), 100}  # with the last one, a routine status suggests 
 
 
 class Stored(msgspec.Struct):
-    """A sequence has `observations`, and a run of the lab those of two monitors."""
+    """Stored observations. Sequences use `observations`, while lab runs contain data from two monitors."""
 
     observations: tuple[Observation, ...] = ()
     product: tuple[Observation, ...] = ()
 
 
 def share_skipped(observations: Iterable[Observation]) -> float:
-    """Fold both ways, compare after each observation, and return the share of ticks that was not judged."""
+    """Assert that cached and uncached results match after each observation. Return the cache hit rate for ticks."""
     state = ClusterState()
     cache_hits = []
     for observation in observations:
@@ -62,7 +62,7 @@ def share_skipped(observations: Iterable[Observation]) -> float:
 
 
 def plain_cluster(seed: int, nodes: int, monitored: int, writes: float, oddities: float) -> Iterator[Observation]:
-    """Yield three minutes of the guide's messages. With the probability `oddities`, a status begins to be odd."""
+    """Yield three minutes of documented messages. Each status starts an anomaly with probability `oddities`."""
     rng = random.Random(seed)
     names = [f"node{number}" for number in range(1, nodes + 1)]
     phases = {node: rng.choice((0, rng.randrange(5))) for node in rng.sample(names, monitored)}

@@ -10,7 +10,10 @@ OTHERS = ("stage1", "stage2", "stage3")
 
 
 def report(driver: ReducerDriver, gateways: str, members: tuple[str, ...] = THREE, term: int = 5) -> list[str]:
-    """Let gateways report and a second pass. Return the types of all events so far that doubt or change the members."""
+    """Receive a status from each gateway and advance the clock by one second.
+
+    Return the types of all cluster mismatch and membership change events so far.
+    """
     for gateway in gateways:
         node = members["abc".index(gateway)]
         role = {"node_id": node, "state": "Leader" if gateway == "a" else "Follower", "leader": members[0]}
@@ -22,7 +25,7 @@ def report(driver: ReducerDriver, gateways: str, members: tuple[str, ...] = THRE
 
 @pytest.fixture
 def driver() -> ReducerDriver:
-    """A run after one in which node1 led in term 5."""
+    """A new monitoring run. In the previous run, node1 was the leader in term 5."""
     last = ReducerDriver(*"abc")
     driver = ReducerDriver(*"abc")
     report(last, "abc")

@@ -17,7 +17,7 @@ HOURS_NS = 8 * 3_600 * NS
 
 
 def replay_capture(capture: Path, by_ns: int) -> tuple[ClusterState, SeriesStore]:
-    """Fold the scenario as seen by a machine whose clock differs by this much."""
+    """Replay the capture on a machine whose clock is offset by `by_ns`."""
     state = ClusterState(now_ns=BEGIN_NS + by_ns)
     book = SeriesStore()
     for observation in capture_observations(capture):

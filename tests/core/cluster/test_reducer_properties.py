@@ -61,7 +61,7 @@ def test_role_history_matches_the_state_at_each_time(recording: list[Observation
 
 
 def compare_roles(recording: list[Observation]) -> None:
-    """Assert that the role history at the end has the roles of each state. The last state at a time counts."""
+    """Assert that the final role history matches every intermediate state. For equal timestamps, the last wins."""
     state = ClusterState()
     expected: dict[int, dict[str, tuple[Role, Reachability]]] = {}
     judged_again: set[int] = set()
@@ -91,7 +91,7 @@ def compare_roles(recording: list[Observation]) -> None:
 
 
 def recording_of_random_faults(seed: int) -> list[Observation]:
-    """Return ten minutes of three gateways with stopped nodes, lost connections and lost messages."""
+    """Return ten minutes of observations from three gateways, with node stops, disconnects and message loss."""
     rng = random.Random(seed)
     observations: list[Observation] = []
     term = 1

@@ -21,7 +21,7 @@ PUSHED = frozenset({"state_change", "peer_change", "custom_metrics", "snapshot"}
 
 
 def leadership_claims(observations: list[Observation]) -> set[tuple[str, int]]:
-    """Return each node that claimed leadership, with the term, from a status or from a push with a term."""
+    """Return `(node, term)` for each leadership claim in a status, or in a push message that includes a term."""
     claims: set[tuple[str, int]] = set()
     nodes: dict[str, str] = {}
     messages = [
@@ -44,7 +44,7 @@ def leadership_claims(observations: list[Observation]) -> set[tuple[str, int]]:
 
 @st.composite
 def disorders(draw: st.DrawFn) -> tuple[str, list[Observation]]:
-    """Return a capture whose messages were dropped, repeated and moved."""
+    """Generate a capture with dropped, duplicated and reordered messages."""
     name = draw(st.sampled_from(NAMES))
     original = load_capture(CAPTURES / f"{name}.jsonl")
     at = [number for number, observation in enumerate(original) if observation.kind is Kind.FRAME]

@@ -16,7 +16,7 @@ def gateway(node: str) -> str:
 
 
 def report(driver: ReducerDriver, nodes: tuple[str, ...], members: tuple[str, ...], seconds: int = 8) -> None:
-    """Let `nodes` report once per second that the last of `members` leads."""
+    """Receive reports from `nodes` once per second, with `members[-1]` as the leader."""
     driver.live(*(gateway(node) for node in nodes if gateway(node) not in driver.state.observers))
     leader = members[-1]
     for _second in range(seconds):

@@ -30,7 +30,7 @@ MEMBERS = tuple(ListedMember(node, f"{node}:1") for node in "abc")
 
 
 class Memory(Struct, frozen=True):
-    """The responses so far."""
+    """Reader state containing the responses received so far."""
 
     texts: tuple[str, ...] = ()
 

@@ -32,7 +32,7 @@ class Home:
 
     @property
     def secrets(self) -> Secrets:
-        """The keyring, without anything kept in memory."""
+        """The keyring, with an empty in-memory cache."""
         return Secrets(lambda: self.keyring)
 
     @property

@@ -28,7 +28,7 @@ PROD = SavedCluster(
 
 
 class User:
-    """A user without saved clusters and secrets. `questions` are the prompts that were shown."""
+    """A user with no saved clusters or secrets. `questions` records the prompts shown."""
 
     def __init__(self, folder: Path) -> None:
         self.saved_clusters = SavedClusters(folder)
@@ -43,7 +43,7 @@ class User:
         return "typed"
 
     async def find(self, name: str = "", **options: Any) -> ClusterConfig:
-        """Return the target of a source."""
+        """Resolve a source to its cluster configuration."""
         prompt = self.answer if self.has_terminal else None
         return await resolve_cluster(
             SourceOptions(name=name, **options),
@@ -54,7 +54,7 @@ class User:
         )
 
     async def refusal(self, name: str = "", **options: Any) -> ResolveError:
-        """Return the error for a source, which must not contain the test password."""
+        """Return the error from resolving a source, and assert that it does not leak the test password."""
         with pytest.raises(ResolveError) as caught:
             await self.find(name, **options)
         assert "hunter2" not in str(caught.value)

@@ -47,7 +47,7 @@ def write(folder: Path, text: str) -> SavedClusters:
 
 
 def files_in(folder: Path) -> list[str]:
-    """Return the names of the files without the lock file."""
+    """Return the file names in the folder, excluding the lock file."""
     return sorted(file.name for file in folder.iterdir() if file.suffix != ".lock")
 
 

@@ -41,7 +41,7 @@ def problems_in(text: str) -> list[tuple[int, str]]:
 
 
 def values_of(setting: Setting) -> st.SearchStrategy[Any]:
-    """Draw a valid value of a setting."""
+    """Return a strategy for the setting's valid values."""
     match setting.type:
         case inspect.LiteralType(values=values):
             return st.sampled_from(values)

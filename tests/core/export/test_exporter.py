@@ -184,7 +184,7 @@ def test_time_range_is_applied_and_in_the_metadata(tmp_path: Path, many_events: 
 
 @pytest.fixture
 def small_disk() -> Iterator[None]:
-    """Limit the files of this process to 4 KiB."""
+    """Set the process's file size limit to 4 KiB."""
     resource = pytest.importorskip("resource", reason="Windows has no such limit")
     before = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (4096, before[1]))

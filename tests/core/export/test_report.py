@@ -46,7 +46,7 @@ APPENDIX = ["Events and evidence", "Data quality"]
 
 
 def play_seconds(driver: ReducerDriver, seconds: int, leader: str = "node1", term: int = 1) -> None:
-    """Add a status of each node and the latency of the leader every second."""
+    """Add each node's status and the leader's latency once per second."""
     for _second in range(seconds):
         driver.beat(leader, term, 100 + (driver.now_ns - START_S * NS) // NS)
         driver.frame(leader, "latency", latency(*(peer(other) for other in THREE if other != leader)))
@@ -54,7 +54,7 @@ def play_seconds(driver: ReducerDriver, seconds: int, leader: str = "node1", ter
 
 
 def lanes(page: Element) -> list[str]:
-    """Return the lines that describe the parts of the lanes."""
+    """Return the tooltip lines of all lane bars."""
     bars = (bar for lane in page.all("div", class_="lane") for bar in lane.all("div", class_="bar"))
     return [line for bar in bars for line in bar.attributes["title"].splitlines()]
 

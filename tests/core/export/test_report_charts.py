@@ -173,7 +173,7 @@ def test_lane_ends_with_the_chart_and_an_outage_is_not_hatched() -> None:
 
 
 def server_with_totals() -> SpecDriver:
-    """Return a server whose latency is 2.54 ms, except for most of the time, when it is 100 ms."""
+    """Return a server whose latency rises from 2.54 ms to 100 ms for most of the run, then recovers."""
     driver = SpecDriver()
     for number, sum_ms in enumerate(accumulate([2.54] * 10 + [100] * 16 + [2.54] * 4), 1):
         stats = {"count": 100 * number, "avg_value_ms": sum_ms / number, "min_value_ms": 0.1, "max_value_ms": 9_000}

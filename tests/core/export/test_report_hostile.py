@@ -36,7 +36,7 @@ _CANNOT_BE_SEEN = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u200e\u200f\u202a-\u2
 
 
 def report_with_text(text: str) -> tuple[Element, str]:
-    """Return the report of a cluster that has `text` in every field, and the source of the page."""
+    """Return the parsed report and its HTML source for a cluster with `text` in every field."""
     with tempfile.TemporaryDirectory() as folder:
         driver = ReducerDriver(text, *THREE)
         driver.beat()
@@ -56,7 +56,7 @@ def report_with_text(text: str) -> tuple[Element, str]:
 
 
 def shapes(page: Element) -> set[tuple[str, frozenset[str]]]:
-    """Return tag and names of the attributes of all elements."""
+    """Return the tag and attribute names of every element."""
     return {(element.tag, frozenset(element.attributes)) for element in page.all()}
 
 

@@ -49,7 +49,7 @@ def markdown_opening(source: EventSource, until_ns: int | None = None) -> dict[s
 
 
 def live_opening(*incidents: Incident, until_ns: int | None = None, **fields: Any) -> dict[str, str]:
-    """Return the opening for a live cluster after ten minutes. `fields` are those of its state."""
+    """Return the summary section for a live cluster after ten minutes. `fields` overrides fields of its state."""
     state = ClusterState(
         now_ns=ns(600),
         members={name: ListedMember(name) for name in THREE},

@@ -43,7 +43,7 @@ def run(driver: ReducerDriver, seconds: int, leader: str = "node1", term: int = 
 
 @pytest.fixture(scope="module")
 def night(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Give a recording with repeats, a lost connection to two nodes, an election, a note, and rows outside `RANGE`."""
+    """A recording with repeats, a lost connection to two nodes, an election, a note, and rows outside `RANGE`."""
     driver = three_node_driver()
     driver.frame("node1", "error", {"error": "before the range"})
     run(driver, 10)

@@ -53,7 +53,7 @@ STATUSES_PER_CHECKPOINT: Final = 4
 
 
 def record(path: Path, runs: Sequence[Sequence[int]], every_s: int = 400) -> dict[int, float]:
-    """Record runs with these commits per second, one per status. Return them by their second."""
+    """Record runs with the given commit rates (per second), one rate per status. Return the rates keyed by second."""
     rates: dict[int, float] = {}
     with closing(open_journal(path)) as connection:
         writer = Writer(connection)
@@ -88,7 +88,7 @@ def graph_of(periods: Sequence[GraphPeriod], scale: TimeScale, now_ns: int) -> G
 
 
 async def load_graph(path: Path, scale: TimeScale, *, is_replay: bool) -> GraphRow:
-    """Return the graph of a source whose memory has only the last samples."""
+    """Load the graph from a source that holds only the most recent samples in memory."""
     with mock.patch.object(seek, "SAMPLED_CHECKPOINTS", 1):
         source = await open_replay(path, ClusterConfig("Test", (), Credentials()))
     with JournalReader(path) as reader:

@@ -33,7 +33,7 @@ LED_BY_NODE1 = three_node_driver().state
 
 
 def samples(text: str) -> Samples:
-    """Return a value every 5 s from second 100. A dash is a value that is missing."""
+    """Parse `text` into samples 5 s apart, starting at 100 s. A dash marks a missing value."""
     words = text.split()
     places = np.array([place for place, word in enumerate(words) if word != "-"])
     times_s = 100.0 + 5 * places

@@ -42,7 +42,7 @@ class JournalWithLimits:
         self.now_ns = self.stream.now_ns
 
     def restart(self, at_ns: int) -> None:
-        """Begin the run of a new process, whose clock shows this time."""
+        """Simulate a process restart by starting a new run at `at_ns`."""
         self.stream = ObservationStream(self.writer.last_event + 1, at_ns)
         self.writer.begin_run(at_ns, self.stream.next_event, "test", 1)
 
@@ -56,12 +56,12 @@ class JournalWithLimits:
         self.writer.write([replace(change, observation=clock_tick)])
 
     def record_for(self, seconds: int) -> None:
-        """Continue the run for this long."""
+        """Continue recording for the given number of seconds."""
         self.stream.pause(seconds)
         self.write_segments(1)
 
     def retention(self, limits: RetentionLimits) -> Retention:
-        """Return a retention with the simulated clock and disk."""
+        """Return a `Retention` that uses the simulated clock and disk."""
         return Retention(self.path, lambda: limits, self._free, lambda: self.now_ns)
 
     def retain(self, limits: RetentionLimits) -> int:
@@ -69,7 +69,7 @@ class JournalWithLimits:
         return run(self.retention(limits), self.connection)
 
     def seqs(self) -> list[int]:
-        """Return the numbers of the observations that are left."""
+        """Return the sequence numbers of the remaining observations."""
         return observation_numbers(self.connection)
 
     def note(self, at_ns: int, until_ns: int | None = None, event: int | None = None) -> None:

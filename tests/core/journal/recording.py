@@ -1,4 +1,4 @@
-"""A recorder for tests, with disk errors on demand, and helpers that read what it wrote."""
+"""A test recorder with disk error injection, and helpers for reading its output."""
 
 import sqlite3
 from collections.abc import AsyncIterator, Callable
@@ -30,7 +30,7 @@ class RecordedStream:
                 self.appender.put_checkpoint(self.stream.checkpoint())
 
     async def recorded(self) -> None:
-        """Wait until everything is on the disk."""
+        """Wait until everything has been written to disk."""
         await until(lambda: self.appender.status.last_event == self.stream.next_event - 1)
 
     @property
@@ -43,7 +43,7 @@ class RecordedStream:
 async def recording(
     appender: JournalAppender, *, how: OpenResult = OpenResult.RECORDING
 ) -> AsyncIterator[RecordedStream]:
-    """Open a recording, and close it at the end."""
+    """Open a recording and close it on exit."""
     assert await appender.open() is how
     try:
         yield RecordedStream(appender, ObservationStream(appender.first_event))
@@ -52,7 +52,7 @@ async def recording(
 
 
 def a_run() -> RunInfo:
-    """Return the description of a run."""
+    """Return sample run metadata."""
     return RunInfo(START_NS, "test", FOLD, {"cluster": "Test"})
 
 
@@ -65,12 +65,12 @@ def read(path: Path) -> list[Observation]:
 
 
 class FaultyConnection(sqlite3.Connection):
-    """A connection whose writing statements raise the error that `fault` returns, if any."""
+    """A connection whose write statements raise the error that `fault` returns, if any."""
 
     fault: Callable[[], Exception | None] = staticmethod(lambda: None)
 
     def execute(self, sql: str, *values: object) -> sqlite3.Cursor:
-        """Execute a statement, or raise the error."""
+        """Execute a statement, or raise the injected error."""
         error = None if sql.startswith(("SELECT", "PRAGMA")) else self.fault()
         if error is not None:
             raise error

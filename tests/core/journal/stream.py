@@ -19,7 +19,7 @@ FOLD: Final = 1
 class ObservationStream:
     """One run of a monitor. Frames are `APART_NS` apart, and each reports at least one event.
 
-    `seen` has everything it produced, `events` the current version of each event by number.
+    `seen` contains everything generated so far, and `events` maps event numbers to their latest versions.
     """
 
     def __init__(self, first_event: int = 1, started_ns: int = START_NS, *, first: int = 0) -> None:
@@ -58,7 +58,7 @@ class ObservationStream:
         return self._see(observation, (event,))
 
     def completing(self, number: int) -> RecordedObservation:
-        """Return a frame that completes the event with that number, and reports one of its own."""
+        """Return a frame that completes event `number` and also reports a new event."""
         earlier = self.events[number]
         node = "node1"
         observation = self._observation(node, Kind.FRAME, f'{{"type": "pong", "timestamp": "completes {self.count}"}}')
@@ -73,11 +73,11 @@ class ObservationStream:
         return record
 
     def checkpoint(self, size: int = 200) -> Checkpoint:
-        """Return a checkpoint after everything so far."""
+        """Return a checkpoint at the current position."""
         return Checkpoint(self.now_ns, self.next_event, FOLD, f"state after {self.count}".encode().ljust(size), b"")
 
     def pause(self, pause_s: float) -> None:
-        """Let time pass."""
+        """Advance the clock."""
         self.now_ns += int(pause_s * NS)
 
     def _observation(self, observer: str, kind: Kind, text: str, source: str = "") -> Observation:

@@ -43,12 +43,12 @@ def impatience(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def no_idle_checks(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Keep the writer from creating its file again while the test removes or replaces it."""
+    """Prevent the writer from recreating its file while the test removes or replaces it."""
     monkeypatch.setattr("helios_desktop.core.journal.writer_thread.IDLE_S", 3_600)
 
 
 class _Switch:
-    """Raises an error while it is on."""
+    """A fault injector that can be switched on and off."""
 
     def __init__(self, error: Callable[[], Exception]) -> None:
         self.is_on = True

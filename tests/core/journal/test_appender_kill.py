@@ -1,4 +1,4 @@
-"""After `kill -9` at any moment, the file can be read and lacks at most the last second."""
+"""After `kill -9` at any moment, the journal is readable and at most one second of data is lost."""
 
 import json
 from contextlib import closing
@@ -17,7 +17,7 @@ from tests.support.systems import posix_processes
 
 KILLS: Final = 200 if IS_FUZZING else 20
 LONG_EVERY: Final = 20
-"""One in so many processes runs long enough to check what was recorded more than a second before."""
+"""Every Nth process runs long enough to verify that data older than one second survives."""
 CHECK_EVERY: Final = 20
 
 

@@ -42,7 +42,7 @@ def secrets(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
 @asynccontextmanager
 async def recorded(path: Path, config: ClusterConfig) -> AsyncIterator[MonitorLog]:
-    """Record a session with a log. Everything is written at the end."""
+    """Record a session with a log, flushing everything on exit."""
     metadata = {"cluster": config.name, "sources": "\n".join(str(address) for address in config.addresses)}
     log = path.with_name("helios-desktop.log")
     with logging_to(log, "debug"):
@@ -52,7 +52,7 @@ async def recorded(path: Path, config: ClusterConfig) -> AsyncIterator[MonitorLo
 
 
 def files_with_any(folder: Path, secrets: list[str]) -> list[tuple[str, str]]:
-    """Return which files contain which secret, also in compressed parts."""
+    """Return each file that leaks a secret, paired with that secret. Compressed data is searched too."""
     contents = {path: path.read_bytes() for path in folder.iterdir()}
     for path in tuple(contents):
         if path.suffix in {".journal", ".helios"}:

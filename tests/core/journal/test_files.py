@@ -76,7 +76,7 @@ def with_broken_tables(path: Path) -> None:
 
 
 def with_a_broken_statement(path: Path) -> None:
-    """Make a statement in the schema invalid UTF-8, which SQLite quotes in its message."""
+    """Corrupt a schema statement with invalid UTF-8, which SQLite quotes in its error message."""
     write(path)
     path.write_bytes(path.read_bytes().replace(b"CREATE TABLE note", b"CREATE TABL\xe4 note"))
 
@@ -199,7 +199,7 @@ def test_failed_recording_leaves_no_file(tmp_path: Path) -> None:
 
 
 def kill_while_writing(path: Path) -> None:
-    """Leave the files of a killed recorder: nearly everything is in the log."""
+    """Create the files that a killed recorder leaves behind, with nearly all data still in the WAL."""
     living = path.with_name("living.journal")
     with closing(open_journal(living)) as connection:
         write_run(connection, 3)

@@ -1,4 +1,4 @@
-"""Notes are saved, changed and deleted, by the recorder of a journal or directly in a file."""
+"""Saving, editing and deleting notes, either through the journal's recorder or directly in a file."""
 
 import sqlite3
 from contextlib import closing

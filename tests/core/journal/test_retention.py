@@ -35,7 +35,7 @@ def journal(tmp_path: Path) -> Iterator[JournalWithLimits]:
 
 
 def segments(*numbers: int) -> list[int]:
-    """Return the numbers of the observations in these segments, counted from 0."""
+    """Return the observation sequence numbers in the given zero-based segments."""
     return [seq for number in numbers for seq in range(number * SEGMENT + 1, (number + 1) * SEGMENT + 1)]
 
 

@@ -18,23 +18,23 @@ from tests.core.journal.stream import NS, START_NS, ObservationStream
 
 SEGMENT_BYTES: Final = 300_000
 ROOM_BYTES: Final = 20 * SEGMENT_BYTES
-"""What all journals together can use before the disk has less than `free_gb`."""
+"""Total space available to all journals before free disk space drops below `free_gb`."""
 
 
 class SharingJournal:
-    """A journal on a disk that has `ROOM_BYTES` for all journals in its folder."""
+    """A journal that shares `ROOM_BYTES` of disk space with the other journals in its folder."""
 
     def __init__(self, journal: JournalWithLimits) -> None:
         self.journal = journal
         self.retention = Retention(journal.path, RetentionLimits, free_beside, lambda: journal.now_ns)
 
     def grow(self, segments: int) -> None:
-        """Write, without checking the disk."""
+        """Write segments without checking disk space."""
         self.journal.write_segments(segments, SEGMENT_BYTES)
         self.journal.connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()
 
     def retain(self) -> None:
-        """Check the disk, and delete what must be deleted. Raises `LowDiskSpaceError`."""
+        """Check disk space and apply retention. May raise `LowDiskSpaceError`."""
         self.journal.now_ns += 6 * NS
         self.retention.check_free_space(self.journal.connection)
         run(self.retention, self.journal.connection)
@@ -42,7 +42,7 @@ class SharingJournal:
 
     @property
     def segments(self) -> int:
-        """How many are left."""
+        """The number of remaining segments."""
         return len(self.journal.seqs()) // SEGMENT
 
 
@@ -52,7 +52,7 @@ def free_beside(folder: Path) -> int:
 
 @pytest.fixture
 def create(tmp_path: Path) -> Iterator[Callable[[int], SharingJournal]]:
-    """Create journals with so many segments."""
+    """Yield a factory that creates a journal with a given number of segments."""
     with ExitStack() as stack:
 
         def create(segments: int) -> SharingJournal:

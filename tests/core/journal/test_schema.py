@@ -1,4 +1,4 @@
-"""Files of other format versions and other programs are refused unchanged."""
+"""Files from other format versions or applications are rejected and left unmodified."""
 
 import shutil
 import sqlite3

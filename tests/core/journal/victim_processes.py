@@ -16,13 +16,13 @@ REPOSITORY: Final = Path(__file__).parents[3]
 
 
 class _Victims:
-    """The program that starts the processes."""
+    """Handle to the launcher process."""
 
     def __init__(self, process: "subprocess.Popen[str]") -> None:
         self.process = process
 
     def live(self, path: Path, life_s: float) -> tuple[int, int]:
-        """Let one process record, and kill it. Return the minimum and maximum number of observations on the disk."""
+        """Start a recorder process and kill it. Return lower and upper bounds on the number of observations on disk."""
         assert self.process.stdin is not None
         self.process.stdin.write(f"{path}\n")
         self.process.stdin.flush()

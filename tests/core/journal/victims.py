@@ -1,15 +1,15 @@
 """Spawn recorder processes for tests to kill. Each line on standard input is a journal path.
 
-For each, a new process opens the journal and records until it is killed, about as fast as a busy monitor, with bursts.
-Its lines on standard output say what must be in the file:
+For each path, a new process opens the journal and records until killed, at about a busy monitor's rate, with bursts.
+Progress is reported on standard output, so that the test knows what the file must contain:
 
-    pid NUMBER                   the process was started
-    opened HOW                   it opened the journal
-    put COUNT                    its recorder received so many observations; at most one line per 5 ms
-    written COUNT                its recorder's status said that so many are on the disk
+    pid NUMBER                   the process started
+    opened HOW                   the journal was opened
+    put COUNT                    the recorder has received COUNT observations; at most one line per 5 ms
+    written COUNT                the recorder reports COUNT observations on disk
     ended                        the process ended
 
-Everything is imported once, before the first process, so that each starts within milliseconds.
+All modules are imported up front, so that each process starts within milliseconds.
 """
 
 import asyncio
@@ -25,7 +25,7 @@ from tests.core.journal.stream import FOLD, ObservationStream
 
 
 def say(*fields: object) -> None:
-    """Write a whole line. It is short enough that a pipe does not split it."""
+    """Write one line, short enough for the pipe write to be atomic."""
     os.write(sys.stdout.fileno(), (" ".join(map(str, fields)) + "\n").encode())
 
 

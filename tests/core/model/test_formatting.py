@@ -48,7 +48,7 @@ def parts_of(text: str) -> list[tuple[float, str]]:
 
 
 def value_of(text: str) -> float:
-    """Return the nanoseconds or bytes that a text stands for."""
+    """Parse a formatted duration or size into nanoseconds or bytes."""
     return sum(number * FACTORS[unit] for number, unit in parts_of(text))
 
 

@@ -34,7 +34,7 @@ HOURS_NS = 8 * 3_600 * NS
 
 
 class MonitorWithClock:
-    """A monitor on a machine whose clock can be set. `steady_ns` is the time of the monitor's sessions."""
+    """A monitor with an adjustable system clock. `steady_ns` is the time used by its sessions."""
 
     def __init__(self, appender: JournalAppender | None = None) -> None:
         self.steady_ns = START_NS
@@ -55,12 +55,12 @@ class MonitorWithClock:
         self.events += events
 
     def connect(self) -> None:
-        """Make the session live, with a token for an hour."""
+        """Make the session live, with a token valid for one hour."""
         change = ConnectionChange(Phase.LIVE, token_expires_at_ns=self.steady_ns + 3_600 * NS)
         self.monitor._on_observation(connection_observation("node1", 1, self.steady_ns, change))
 
     def run(self, seconds: int) -> None:
-        """Advance the time, with a status from the leader per second."""
+        """Advance the clock, with one leader status per second."""
         status = {"node_id": "node1", "state": "Leader", "term": 5, "commit_index": 7, "leader": "node1", "peers": []}
         for _second in range(seconds):
             self.steady_ns += NS
@@ -69,7 +69,7 @@ class MonitorWithClock:
             self.tick()
 
     def tick(self) -> None:
-        """Do what the monitor does once a second."""
+        """Run the monitor's once-per-second tick."""
         self.monitor.feed.prepare_tick()
         self.monitor._on_observation(tick(self.steady_ns))
 

@@ -43,7 +43,7 @@ async def checked(
     login_path: str = "",
     allows_plain_text: bool = False,
 ) -> dict[CheckStep, CheckResult]:
-    """Return the results by step. All steps must be there, in order, and contain no secret."""
+    """Return the results by step, asserting that all steps are present, in order and free of secrets."""
     address = parse_address(url)
     config = ClusterConfig(
         "Test", (address,), credentials, tls=tls or Tls(), login_path=login_path, allows_plain_text=allows_plain_text

@@ -18,7 +18,7 @@ from tests.support.etcd.fake_cluster import FakeEtcdCluster, idle_cluster
 
 
 class HashingMember:
-    """A session whose member responds with the next of these hashes and compact revisions, or fails for None."""
+    """A fake session that returns scripted `(hash, compact revision)` pairs. A None entry simulates a failure."""
 
     def __init__(self, cluster: FakeEtcdCluster, name: str, hashes: Sequence[tuple[int, int] | None]) -> None:
         self._cluster = cluster
@@ -27,7 +27,7 @@ class HashingMember:
         self.position = DataPosition(10, 20, 20)
 
     async def read_position(self) -> DataPosition:
-        """Return always the same position."""
+        """Return a fixed position."""
         return self.position
 
     async def read_data_hash(self, revision: int, comparison: int) -> None:
@@ -41,7 +41,7 @@ class HashingMember:
 
 
 async def compare(cluster: FakeEtcdCluster, **hashes: Sequence[tuple[int, int] | None]) -> str:
-    """Return what the user reads after a comparison of members with these hashes."""
+    """Compare members with the given hashes and return the user-facing result."""
     cluster.run(6)
     sessions: dict[str, Any] = {
         name: HashingMember(cluster, name, member_hashes) for name, member_hashes in hashes.items()

@@ -31,7 +31,7 @@ STOPPED = '{"type":"error","timestamp":"2024-01-15T10:30:00Z","data":{"error":"n
 
 
 class Play:
-    """Passes observations to a `FirstConnection`, one after the other."""
+    """Test driver that feeds observations to a `FirstConnection`."""
 
     def __init__(
         self, gateways: int = 1, *, needs_status: bool = True, source: str = "", is_known: bool = False
@@ -63,19 +63,19 @@ class Play:
         return self._apply(Observation(of, 1, self._now_ns, Kind.REST, text, "GET /admin/cluster/status", status))
 
     def wait(self, seconds: float) -> "Play":
-        """Let time pass."""
+        """Advance the clock."""
         self._now_ns += round(seconds * 1e9)
         return self._apply(tick(self._now_ns))
 
     @property
     def sentence(self) -> str:
-        """The message of the failure."""
+        """The failure message."""
         assert self.connection.failure is not None
         return self.connection.failure.summary
 
     @property
     def kind(self) -> FailureKind | None:
-        """The kind of failure, or None without a failure."""
+        """The failure kind, or None if there was no failure."""
         return None if self.connection.failure is None else self.connection.failure.kind
 
     def _apply(self, observation: Observation) -> "Play":

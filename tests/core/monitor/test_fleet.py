@@ -41,7 +41,7 @@ class FleetWithoutNetwork:
         self.fleet = Fleet(self.watch, self.serve_demo)
 
     async def watch(self, config: ClusterConfig, show: OnMonitor, say: OnMessage) -> None:
-        """Replaces `app.program.watch`."""
+        """Stub for `journaling.watch`."""
         self.events.append(f"begin {config.name}")
         try:
             if config.name in self.silent:
@@ -58,7 +58,7 @@ class FleetWithoutNetwork:
 
     @asynccontextmanager
     async def serve_demo(self) -> AsyncIterator[tuple[ClusterConfig, DemoAccess]]:
-        """Replaces the embedded gateway."""
+        """Stub for the embedded gateway."""
         if self.demo_error is not None:
             raise self.demo_error
         self.events.append("serve")

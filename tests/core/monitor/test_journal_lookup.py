@@ -285,7 +285,7 @@ async def test_added_address_and_date_mismatch_are_stored(tmp_path: Path) -> Non
 
 @pytest.fixture
 def journals(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The folder of the journals, for a user who has saved localhost:1 as "prod"."""
+    """The journal folder of a user who has saved localhost:1 as "prod"."""
     for variable in (CONFIG_HOME, DATA_HOME):
         monkeypatch.setenv(variable, str(tmp_path))
     SavedClusters().save(SavedCluster(id="p", name="prod", addresses=("localhost:1",), username="admin"))

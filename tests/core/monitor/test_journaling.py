@@ -29,7 +29,7 @@ def config_of(gateway: EmbeddedGateway) -> ClusterConfig:
 
 
 def start(config: ClusterConfig, folder: Path, messages: list[str]) -> tuple["asyncio.Task[None]", list[Monitor]]:
-    """Watch a cluster as one process does. Return the task, and the list of its monitors."""
+    """Simulate one process monitoring a cluster. Return the task and its list of monitors."""
     monitors: list[Monitor] = []
     task = asyncio.create_task(watch(config, folder, make_clock(), monitors.append, messages.append))
     return task, monitors

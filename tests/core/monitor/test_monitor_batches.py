@@ -24,7 +24,7 @@ PONG = json.dumps({"type": "pong", "timestamp": ""})
 
 
 class ObservedMonitor:
-    """A monitor, the observations that were sent to it, and those that its listener received."""
+    """A monitor wrapper that tracks the observations sent and the observations delivered to its listener."""
 
     def __init__(self) -> None:
         self.monitor = Monitor(CONFIG, now_ns=lambda: 1, rng=random.Random(1))
@@ -38,12 +38,12 @@ class ObservedMonitor:
         self.monitor._on_observation(observation)
 
     def send_frames(self, count: int) -> None:
-        """Send so many frames."""
+        """Send `count` frames."""
         for _ in range(count):
             self.send(Observation("node1", 1, 10 + len(self.sent), Kind.FRAME, PONG))
 
     def send_phase(self, phase: Phase) -> None:
-        """Send a change of the connection."""
+        """Send a connection phase change."""
         self.send(connection_observation("node1", 1, 10 + len(self.sent), ConnectionChange(phase)))
 
 

@@ -28,7 +28,7 @@ PONG = json.dumps({"type": "pong", "timestamp": ""})
 
 
 class FakeSession:
-    """Replaces a session; the test calls `on_observation` of the last one."""
+    """A session stub. Tests call `on_observation` on the most recent instance."""
 
     on_observation: Callable[[Observation], None]
 

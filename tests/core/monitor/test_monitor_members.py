@@ -1,4 +1,4 @@
-"""Members of the demo cluster are added and removed, and connections to removed ones are closed."""
+"""Adding and removing demo cluster members, and closing connections to removed members."""
 
 import asyncio
 from contextlib import suppress

@@ -90,7 +90,7 @@ async def test_password_file_is_reloaded(tmp_path: Path) -> None:
 
 
 class Proxy:
-    """While `status` is set, it responds with a web page to the paths that begin with `path`."""
+    """A proxy that serves an HTML page for paths starting with `path` while `status` is set."""
 
     def __init__(self, status: int = 0, path: str = "/") -> None:
         self.status = status
@@ -99,7 +99,7 @@ class Proxy:
 
     @web.middleware
     async def handle(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        """Refuse a request, or pass it on."""
+        """Reject or forward a request."""
         if not (self.status and request.path.startswith(self.path)):
             return await handler(request)
         self.refused.append(request.method)

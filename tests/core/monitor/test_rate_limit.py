@@ -47,7 +47,7 @@ HEADER: Final = {"member_id": "1", "cluster_id": "7"}
 
 
 class IdleSession:
-    """A session that observes only what a test passes to its options."""
+    """A session stub. Tests inject observations through its options."""
 
     def __init__(self, options: SessionOptions) -> None:
         self.options = options
@@ -66,7 +66,7 @@ class IdleSession:
 
 
 class Watched:
-    """A monitor of etcd with idle sessions, and a clock that the test sets."""
+    """An etcd monitor with idle sessions and a manual clock."""
 
     def __init__(self) -> None:
         self.now_ns = 1_000 * NS
@@ -75,24 +75,24 @@ class Watched:
         self.monitor = Monitor(config, now_ns=lambda: self.now_ns, rng=random.Random(1))
 
     def open_session(self, _endpoint: Endpoint, options: SessionOptions) -> IdleSession:
-        """Replace that of the source."""
+        """Create an `IdleSession` in place of the source's real session."""
         self.sessions.append(IdleSession(options))
         return self.sessions[-1]
 
     def respond(self, source: str, body: object) -> None:
-        """Let the first member respond."""
+        """Simulate a response from the first member."""
         self.sessions[0].options.on_observation(
             Observation(FIRST, 1, self.now_ns, Kind.REST, json.dumps(body), source, 200)
         )
 
     def list_members(self, numbers: range) -> None:
-        """Let the first member be the leader of these others."""
+        """Report the first member as the leader, with the given member IDs as its peers."""
         members = [{"ID": str(number), "name": f"n{number}"} for number in (1, *numbers)]
         self.respond(MEMBER_LIST, {"header": HEADER, "members": members})
         self.respond(STATUS, {"took_ms": 1, "response": {"header": HEADER, "leader": "1", "raftTerm": "2"}})
 
     async def until_paused(self) -> None:
-        """Wait until the first session was ended because it sent too much."""
+        """Wait until the first session is stopped for exceeding the rate limit."""
         async with asyncio.timeout(60):
             while self.monitor.state.observers[FIRST].connection.cause is not Cause.TOO_MUCH_DATA:  # noqa: ASYNC110 - a few turns
                 await asyncio.sleep(0)

@@ -19,7 +19,7 @@ from helios_protocol.timestamps import DurationNs, EpochNs, OffsetNs, TimeKind
 
 
 def number_kinds(annotation: object) -> Iterator[TimeKind | None]:
-    """Yield the kind of each number in an annotation; None if it has no kind."""
+    """Yield the `TimeKind` of each number in an annotation, or None where it is missing."""
     arguments = get_args(annotation)
     if annotation in (int, float):
         yield None
@@ -31,7 +31,7 @@ def number_kinds(annotation: object) -> Iterator[TimeKind | None]:
 
 
 def unclear_fields(annotation: object, seen: set[type]) -> Iterator[str]:
-    """Yield the fields, at any depth, that have nanoseconds of no kind, or numbers of several kinds."""
+    """Recursively yield `_ns` fields that lack a `TimeKind`, and fields that mix several kinds."""
     for argument in get_args(annotation):
         yield from unclear_fields(argument, seen)
 

@@ -1,4 +1,4 @@
-"""A journal of two runs. In the second one node1 fails, and node2 is elected."""
+"""Fixtures for a journal with two runs. In the second run, node1 fails and node2 is elected."""
 
 from pathlib import Path
 
@@ -18,5 +18,5 @@ async def fake(tmp_path: Path) -> FakeCluster:
 
 @pytest.fixture
 def path(fake: FakeCluster, tmp_path: Path) -> Path:
-    """Its journal."""
+    """The path of the recorded cluster's journal."""
     return tmp_path / "a.journal"

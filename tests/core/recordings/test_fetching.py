@@ -39,25 +39,25 @@ pytestmark = pytest.mark.slow
 
 
 class Pair:
-    """A gateway with a complete recording, and a laptop that watches the cluster through it now and then."""
+    """A gateway with a complete recording, and a laptop that intermittently monitors the cluster through it."""
 
     def __init__(self, observations: list[Observation], folder: Path) -> None:
         self.seen = observations
         self.length_ns = observations[-1].received_ns - observations[0].received_ns
         self.restarted = 0
-        """The first observation after a restart of the gateway."""
+        """Index of the first observation after the gateway's restart."""
         self.gateway = reported.record(folder / "gateway.helios", observations)
         self.laptop = folder / "laptop.journal"
         self.refuses = Random(0)
         self.is_reachable = True
 
     def restart_gateway(self, at: int) -> None:
-        """Let the gateway begin a new run with this observation."""
+        """Start a new gateway run at observation index `at`."""
         self.restarted = at
         reported.record(self.gateway, self.seen[:at], self.seen[at:])
 
     def watch(self, first: int, end: int) -> None:
-        """Let the laptop record the observations from `first` to below `end`, after an attempt to connect."""
+        """Record a connection attempt on the laptop, followed by the observations `[first:end]`."""
         begin = self.restarted if first > self.restarted else 0
         gateway_projection = blank_projection(self.seen[begin].received_ns)
         for observation in self.seen[begin:first]:
@@ -81,7 +81,7 @@ class Pair:
                 writer.write([local_projection.apply(item)])
 
     async def download(self, since_ns: int, until_ns: int, target: Path) -> bool:
-        """Save a part of the gateway's recording, unless it cannot be reached."""
+        """Save a time range of the gateway's recording, unless the gateway is unreachable."""
         if not self.is_reachable and self.refuses.random() < 0.3:
             raise CallError(Failure(Cause.REFUSED))
         try:

@@ -17,14 +17,14 @@ BEFORE_S, LOST_S, AFTER_S = 30, 20, 30
 
 
 class JournalWithGaps:
-    """A cluster and its journal, whose queue can be full."""
+    """A cluster and its journal, with simulated write queue overflows."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
         self.appender = JournalAppender(path, RunInfo(round(START_S * NS), "test", FOLD_VERSION, {"cluster": "Demo"}))
 
     async def begin(self) -> FakeCluster:
-        """Record for some seconds."""
+        """Record for a few seconds."""
         await self.appender.open()
         fake = FakeCluster(appender=self.appender)
         fake.go_live()
@@ -33,7 +33,7 @@ class JournalWithGaps:
         return fake
 
     async def lose_some(self, fake: FakeCluster) -> None:
-        """Continue while nothing can be recorded, and then while it can."""
+        """Run the cluster with a full write queue, then resume recording."""
         # Private attributes make the queue seem full without filling it.
         inbox = self.appender._queue
         capacity, inbox._max_bytes = inbox._max_bytes, 0

@@ -1,4 +1,4 @@
-"""A recording is rebuilt from its observations, for example if an older version made it."""
+"""Rebuilding a recording from its observations, for example when an older version wrote it."""
 
 import sqlite3
 from contextlib import closing

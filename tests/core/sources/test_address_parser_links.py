@@ -1,4 +1,4 @@
-"""A link contains the address of a gateway, and can do nothing else."""
+"""Links can specify a gateway address and nothing else."""
 
 import pytest
 from hypothesis import given

@@ -78,7 +78,7 @@ metrics = st.dictionaries(
 
 
 def places(value: Any) -> Iterator[tuple[Any, Any]]:
-    """Yield each container in a JSON value with each of its keys."""
+    """Yield every `(container, key)` pair in a JSON value."""
     for key in value if isinstance(value, dict) else range(len(value)) if isinstance(value, list) else ():
         yield value, key
         yield from places(value[key])
@@ -94,7 +94,7 @@ def odd(draw: st.DrawFn, text: str) -> str:
 
 
 def check(observations: Iterable[Observation]) -> ClusterState:
-    """Assert that everything that follows from the observations can be shown and restored. Return the state."""
+    """Assert that all data derived from the observations can be displayed and restored. Return the state."""
     projection = blank_projection(START_NS)
     overview = Overview("orders", "")
     for observation in observations:
@@ -111,7 +111,7 @@ def check(observations: Iterable[Observation]) -> ClusterState:
 
 
 async def observe(rounds: list[dict[Any, str]]) -> tuple[list[Observation], dict[str, Address]]:
-    """Return what a session observes of a member with these responses, and the addresses that it finds."""
+    """Run a session against scripted responses, and return its observations and the addresses it discovered."""
     observations: list[Observation] = []
     clock = count(START_NS, NS // 100)
     waiting = list(rounds)

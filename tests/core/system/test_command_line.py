@@ -17,7 +17,7 @@ MAINS = {"helios-desktop": desktop.main, "helios-gateway": gateway.main}
 
 
 class _FullDisk(io.BytesIO):
-    """Fails once for what was written."""
+    """A stream whose first flush after a write fails with ENOSPC."""
 
     def flush(self) -> None:
         if self.tell():

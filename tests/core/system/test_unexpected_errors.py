@@ -1,4 +1,4 @@
-"""Unexpected errors of all threads and of the loop are logged, and shown once."""
+"""Unexpected errors in any thread or in the event loop are logged, and shown once."""
 
 import asyncio
 import faulthandler

@@ -28,7 +28,7 @@ def fault(cause: str, node: str, since_s: int, until_s: int | None, **fields: An
 
 
 def outage(since_s: int, until_s: int, **fields: Any) -> Row:
-    """Return an outage that may have been 2 s longer at each end. Without a duration, writes may only have paused."""
+    """Return an outage row with 2 s of uncertainty at each end, or a possible write pause if the duration is zero."""
     write_outage = Outage(TimeBounds((since_s - 2) * NS, since_s * NS), until_s * NS, (until_s + 2) * NS, **fields)
     if since_s == until_s:
         return period("pause", since_s, until_s, outage=write_outage)

@@ -27,7 +27,7 @@ def message(name: str, place: int) -> tuple[str, dict[str, Any]]:
 
 
 def play_stream(stream: Sequence[tuple[str, float]]) -> tuple[list[Observation], list[str]]:
-    """Return the observations, and the word that only each message has that is not periodic."""
+    """Return the observations and the unique search marker of each non-periodic message."""
     driver = SpecDriver()
     markers = []
     for place, (name, pause_s) in enumerate(stream):

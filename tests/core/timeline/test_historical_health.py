@@ -28,7 +28,7 @@ QUICK = ("go-delay-follower", "plain-leader-and-follower-killed", "plain-leader-
 
 
 def count_corrections(observations: Sequence[Observation]) -> int:
-    """Check each second, and return in how many the health that was recorded contradicts the rows."""
+    """Check consistency at every tick, and count the ticks at which the recorded health contradicts the rows."""
     projection = blank_projection(observations[0].received_ns)
     timeline = Timeline()
     states = []

@@ -110,7 +110,7 @@ def test_restart_between_two_reports_has_only_an_upper_limit() -> None:
 
 
 def recorded_descriptions(name: str) -> list[IncidentDescription]:
-    """Return the stories as the window shows them in a recording: without what only the last state knows."""
+    """Return the incident descriptions as the GUI shows them for a recording, without the state's open incidents."""
     _truth, incidents, state = lab_incidents(name)
     return [describe_incident(incident, replace(state, open_incidents=()), UTC, state.now_ns) for incident in incidents]
 

@@ -31,7 +31,7 @@ FAULT_S = 30
 
 
 class Case(NamedTuple):
-    """A fault of a member, its repair, and the expected incident."""
+    """A member fault, its repair and the expected incident."""
 
     begin: Callable[[str], ClusterFault]
     end: Callable[[str], ClusterFault]
@@ -57,7 +57,7 @@ CASES = {
 
 
 def after_fault(case: Case, *, is_leader: bool, seed: int = 1) -> tuple[Demo, str, int]:
-    """Return the demo well after the fault, the member, and when the fault began."""
+    """Inject and repair a fault, then return the settled demo, the affected member and the fault's start time."""
     demo = Demo(seed)
     demo.run(16)
     node = next(member for member in demo.state.members if (member == demo.state.health.leader) is is_leader)

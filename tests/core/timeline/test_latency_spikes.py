@@ -27,7 +27,7 @@ def send(driver: SpecDriver, average_ms: float, count: int = 100) -> None:
 
 
 def send_latencies(averages_ms: Iterable[float], calls: int = 0) -> SpecDriver:
-    """Return a server that has sent these averages, with so many new `calls` each."""
+    """Send each average latency, advancing the call count by `calls` each time, and return the driver."""
     driver = SpecDriver()
     for number, average_ms in enumerate(averages_ms):
         send(driver, average_ms, 100 + calls * number)

@@ -13,15 +13,15 @@ from tests.e2e.attacks.process import Footprint, GatewayProcess, running, size
 from tests.e2e.attacks.witness import comparing, witnessing
 
 KEPT_BYTES = size(20, 8) << 20
-"""How much more memory than before an attack may stay resident after it.
+"""Maximum growth in resident memory after an attack.
 
-Buffers are freed, but glibc gives an arena back only from its top: up to 4 MiB were seen to stay after an attack of a
-new kind, and nothing more when it came again. Each attack comes from addresses of its own, and the tables of rates
-remember 10 000 of them, at some 600 bytes each: the attacks at full size fill them. A leak of one task and its
-buffers (some 10 KiB) in each of 10 000 connections would be 100 MiB.
+Buffers are freed, but glibc only trims an arena from the top: up to 4 MiB was retained after a new kind of attack,
+and no more when it was repeated. Each attack uses its own source addresses, and full-size attacks fill the rate limit
+tables (10 000 addresses at about 600 bytes each). By comparison, leaking one task and its buffers (about 10 KiB) for
+each of 10 000 connections would cost 100 MiB.
 """
 SETTLED_S = 60.0
-"""Much longer than a connection that was left alone stays open (`header_s`, 10 s, and what a cut takes)."""
+"""Timeout for connections to close. Far longer than an idle connection lives (`header_s`, 10 s, plus teardown)."""
 
 
 @pytest.fixture(scope="session")
@@ -39,7 +39,7 @@ def gateway(tmp_path_factory: pytest.TempPathFactory) -> Iterator[GatewayProcess
 
 @pytest.fixture(autouse=True)
 async def undisturbed(gateway: GatewayProcess) -> AsyncIterator[None]:
-    """Before, during and after each attack: the same memory and files, a client that missed nothing, no traceback."""
+    """Check that an attack leaks no memory or files, costs another client no messages and logs no traceback."""
     token = gateway.token
     # The first scrape loads what makes it.
     clients = await asyncio.to_thread(gateway.sockets)
@@ -58,7 +58,7 @@ async def undisturbed(gateway: GatewayProcess) -> AsyncIterator[None]:
 
 
 async def settled(gateway: GatewayProcess, before: Footprint) -> Footprint:
-    """Wait until no more is open than before, or as long as that may take."""
+    """Return the footprint once the open file count is back to that in `before`, or after `SETTLED_S`."""
     deadline_s = time.monotonic() + SETTLED_S
     while (now := gateway.footprint()).files > before.files and time.monotonic() < deadline_s:  # noqa: ASYNC110  # another process has no event to wait for
         await asyncio.sleep(0.01)

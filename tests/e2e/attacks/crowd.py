@@ -8,11 +8,11 @@ from tests.e2e.attacks.wire import connected
 
 CROWD = size(2_000, 150)
 AT_ONCE = 50
-"""Connects that are on their way; more would measure the system's queue of them."""
+"""Maximum number of concurrent connection attempts. More would only measure the OS listen backlog."""
 
 
 async def hold(gateway: GatewayProcess, count: int) -> None:
-    """Open so many, see each alive while all are there, and let them go."""
+    """Open `count` WebSockets, check that each responds while all are open, then close them."""
     at_once = asyncio.Semaphore(AT_ONCE)
     are_open = asyncio.Barrier(count)
 

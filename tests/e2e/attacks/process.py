@@ -21,7 +21,7 @@ _QUICK = {
     "HELIOS_GATEWAY_LIMITS_BODY_S": "1.0",
     "HELIOS_GATEWAY_LIMITS_GRACE_S": "1.0",
 }
-"""Waits that a test would otherwise sit through; what is measured of them is that they end."""
+"""Shortened timeouts. The tests only check that they expire."""
 
 
 def size(full: int, small: int) -> int:
@@ -31,7 +31,7 @@ def size(full: int, small: int) -> int:
 
 @dataclass(frozen=True)
 class Footprint:
-    """What a process holds: resident memory in bytes, and open files."""
+    """Resource usage of a process: resident memory in bytes, and the number of open files."""
 
     rss: int
     files: int
@@ -39,9 +39,10 @@ class Footprint:
 
 @dataclass
 class GatewayProcess:
-    """One gateway. `url` is where it serves; `log` gives what it wrote to stderr so far.
+    """A running gateway subprocess.
 
-    sent: bytes that were sent over each connection of `wire.connected` that has ended
+    Attributes:
+        sent: Number of bytes sent over each closed `wire.connected` connection.
     """
 
     process: subprocess.Popen[str]
@@ -53,12 +54,12 @@ class GatewayProcess:
 
     @property
     def url(self) -> str:
-        """Of its HTTP side."""
+        """The base HTTP URL."""
         return f"http://127.0.0.1:{self.port}"
 
     @property
     def token(self) -> str:
-        """An admin's, good for some minutes yet."""
+        """An admin token that is valid for at least a few more minutes."""
         if not self._token or time.monotonic() - self._token_at > _TOKEN_S:
             body = json.dumps({"username": "admin", "password": "admin123"}).encode()
             with urllib.request.urlopen(f"{self.url}/api/auth/login", body, timeout=60) as answer:  # noqa: S310  # our own http URL
@@ -68,35 +69,35 @@ class GatewayProcess:
 
     @property
     def log(self) -> str:
-        """Its stderr."""
+        """The stderr output so far."""
         return self.errors.read_text()
 
     @property
     def is_running(self) -> bool:
-        """Whether it is still there."""
+        """Whether the process is still running."""
         return self.process.poll() is None
 
     def footprint(self) -> Footprint:
-        """From /proc, now."""
+        """Read the current resource usage from /proc."""
         proc = Path(f"/proc/{self.process.pid}")
         pages = int((proc / "statm").read_text().split()[1])
         return Footprint(pages * os.sysconf("SC_PAGE_SIZE"), len(list((proc / "fd").iterdir())))
 
     def sockets(self) -> int:
-        """How many clients it counts itself; each has one task of its own."""
+        """Return the client count from the gateway's metrics. Each client has its own task."""
         with urllib.request.urlopen(f"{self.url}/metrics", timeout=60) as answer:  # noqa: S310  # our own http URL
             lines: list[str] = answer.read().decode().splitlines()
         return sum(int(float(line.split()[-1])) for line in lines if line.startswith("helios_gateway_sockets{"))
 
     def cpu_s(self) -> float:
-        """User and system time that it has used."""
+        """Return the user and system CPU time used so far."""
         fields = Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 @contextmanager
 def running(errors: Path, **environment: str) -> Iterator[GatewayProcess]:
-    """Start a calm gateway of three nodes on a free port, and end it. `environment` configures it further."""
+    """Run a gateway with three stable nodes on a free port. `environment` provides additional configuration."""
     command = [sys.executable, "-m", "helios_desktop.service", "--port", "0", "--nodes", "3", "--seed", "1"]
     environment = {**os.environ, **_QUICK, **environment}
     with errors.open("w") as result:

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.slow
 
 
 async def drip(wire: RawConnection, data: bytes) -> None:
-    """Send a byte each 50 ms until the gateway has had enough."""
+    """Send one byte every 50 ms until the gateway closes the connection."""
     for byte in data:
         wire.send(bytes((byte,)))
         with contextlib.suppress(TimeoutError):
@@ -149,7 +149,7 @@ async def test_disconnect_during_write_spares_other_clients(gateway: GatewayProc
     is_over = asyncio.Event()
 
     async def write() -> None:
-        """Each fault that is made sends a status to everybody."""
+        """Inject faults continuously, since each one broadcasts a status message."""
         async with connected(gateway) as wire:
             while not is_over.is_set():
                 assert (await wire.ask(headers, "/api/demo/faults", method="POST", behind=body)).status == 200

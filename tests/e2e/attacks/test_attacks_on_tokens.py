@@ -25,7 +25,7 @@ async def asked(gateway: GatewayProcess, target: str, token: str, method: str = 
 
 
 async def posted(gateway: GatewayProcess, path: str, address: str = "", **body: str) -> tuple[Head, Any]:
-    """Post a body; the answer, and what it says where it is JSON."""
+    """POST a JSON body. Return the response and its parsed body, which is None unless the status is 200."""
     data = json.dumps(body).encode()
     async with connected(gateway, address=address) as wire:
         head = await wire.ask({"Host": "localhost", "Content-Length": str(len(data))}, path, method="POST", behind=data)

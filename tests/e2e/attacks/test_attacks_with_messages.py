@@ -195,5 +195,5 @@ async def test_message_floods_do_not_block_other_clients(gateway: GatewayProcess
 
 
 def bomb(size_bytes: int) -> bytes:
-    """That many blanks in a thousandth of the bytes."""
+    """Return a deflate bomb that expands about a thousandfold, to `size_bytes` spaces."""
     return zlib.compress(b" " * size_bytes, 9, -15)

@@ -15,7 +15,7 @@ from tests.e2e.attacks.process import GatewayProcess
 TEXT, BINARY, CLOSE, PING, PONG = 1, 2, 8, 9, 10
 CONTINUATION = 0
 KEY = "dGhlIHNhbXBsZSBub25jZQ=="
-"""Of RFC 6455 §1.3, which also says what must be answered."""
+"""The sample key from RFC 6455 §1.3, which also gives the expected response."""
 UPGRADE = {
     "Connection": "Upgrade",
     "Upgrade": "websocket",
@@ -27,7 +27,7 @@ PATIENCE_S = 60.0
 
 
 def new_address() -> str:
-    """An address of this machine from which no attack came yet, so that a limit by address is each attack's own."""
+    """Return an unused loopback address, so that attacks do not share per-address limits."""
     return next(_ADDRESSES)
 
 
@@ -40,7 +40,10 @@ def frame(
     mask: bytes | None = b"",
     claimed: int | None = None,
 ) -> bytes:
-    """One frame. mask: "" takes a random one, None leaves it out. claimed: a length that is not the payload's."""
+    """Encode a WebSocket frame.
+
+    An empty `mask` selects a random key, and None disables masking. `claimed` overrides the declared payload length.
+    """
     data = payload.encode() if isinstance(payload, str) else payload
     length = len(data) if claimed is None else claimed
     masked_bit = 0 if mask is None else 0x80
@@ -58,7 +61,7 @@ def frame(
 
 
 def close_payload(code: int, reason: bytes = b"") -> bytes:
-    """What a close frame carries."""
+    """Encode the payload of a close frame."""
     return code.to_bytes(2, "big") + reason
 
 
@@ -75,7 +78,7 @@ class Frame:
 
 @dataclass(frozen=True)
 class Head:
-    """An HTTP answer: its status, its fields by lower-case name, and its body."""
+    """An HTTP response: the status, the headers keyed by lowercase name, and the body."""
 
     status: int
     fields: dict[str, str]
@@ -91,7 +94,7 @@ class RawConnection:
     sent: int = 0
 
     def send(self, data: bytes) -> None:
-        """Put bytes on the wire, whatever becomes of them."""
+        """Write raw bytes without waiting for delivery."""
         self.writer.write(data)
         self.sent += len(data)
 
@@ -104,20 +107,23 @@ class RawConnection:
         version: str = "1.1",
         behind: bytes = b"",
     ) -> Head:
-        """Send a request with exactly these fields, and `behind` in the same packet; give the answer."""
+        """Send a request with exactly these headers and return the response.
+
+        `behind` is appended in the same packet.
+        """
         lines = [f"{method} {target} HTTP/{version}", *(f"{name}: {value}" for name, value in headers.items())]
         self.send(("\r\n".join(lines) + "\r\n\r\n").encode() + behind)
         return await self.answer()
 
     async def answer(self) -> Head:
-        """The next HTTP answer."""
+        """Read the next HTTP response."""
         head = (await self.reader.readuntil(b"\r\n\r\n")).decode().rstrip().split("\r\n")
         fields = {line.partition(":")[0].lower(): line.partition(":")[2].strip() for line in head[1:]}
         body = (await self.reader.readexactly(int(fields.get("content-length", "0")))).decode()
         return Head(int(head[0].split()[1]), fields, body)
 
     async def open(self, gateway: GatewayProcess) -> None:
-        """Make it a WebSocket whose first status came."""
+        """Upgrade to a WebSocket and wait for the first status message."""
         head = await self.ask(fields(gateway))
         if head.status == 429:
             # So many upgrades a second and user are taken; it says when to come again.
@@ -127,7 +133,7 @@ class RawConnection:
         await self.message_of("status")
 
     async def frame(self) -> Frame:
-        """The next frame. Raises `asyncio.IncompleteReadError` at the end."""
+        """Read the next frame. Raises `asyncio.IncompleteReadError` at EOF."""
         first, second = await self.reader.readexactly(2)
         length = second & 0x7F
         if length > 125:
@@ -136,28 +142,28 @@ class RawConnection:
         return Frame(first & 0xF, payload, bool(first & 0x80), bool(second & 0x80), first >> 4 & 7)
 
     async def frame_of(self, opcode: int) -> Frame:
-        """The next frame of that kind; others are passed over."""
+        """Read the next frame with this opcode, skipping others."""
         while (reply := await self.frame()).opcode != opcode:
             pass
         return reply
 
     async def message_of(self, message_type: str) -> dict[str, Any]:
-        """The next message of that type; others are passed over."""
+        """Read the next message of this type, skipping others."""
         while True:
             message: dict[str, Any] = json.loads((await self.frame_of(TEXT)).payload)
             if message["type"] == message_type:
                 return message
 
     async def is_answered(self) -> bool:
-        """Whether the connection still works: a JSON ping gets its pong."""
+        """Return whether the gateway still answers a JSON ping."""
         self.send(frame('{"type":"ping"}'))
         await self.message_of("pong")
         return True
 
     async def close_code(self) -> int | None:
-        """Read to the end: the code of the close frame, None where the connection was cut without one.
+        """Read until EOF and return the close code, or None if the connection was dropped without a close frame.
 
-        Nothing may come behind a close frame (§5.5.1), and the server ends the connection (§7.1.1).
+        No data may follow a close frame (§5.5.1), and the server must close the connection (§7.1.1).
         """
         try:
             while (reply := await self.frame()).opcode != CLOSE:
@@ -169,7 +175,7 @@ class RawConnection:
         return int.from_bytes(reply.payload[:2], "big") if reply.payload else 0
 
     async def is_cut(self) -> bool:
-        """Read to the end of the connection."""
+        """Read until the gateway closes the connection, then return True."""
         try:
             while await self.reader.read(1 << 16):
                 pass
@@ -182,7 +188,7 @@ class RawConnection:
 async def connected(
     gateway: GatewayProcess, *, address: str = "", within_s: float = PATIENCE_S
 ) -> AsyncIterator[RawConnection]:
-    """A connection from that address, or one of its own; what is awaited within must come in time."""
+    """Yield a connection from `address`, or from a fresh address. The block times out after `within_s`."""
     async with asyncio.timeout(within_s):
         reader, writer = await asyncio.open_connection(
             "127.0.0.1", gateway.port, local_addr=(address or new_address(), 0)
@@ -197,14 +203,17 @@ async def connected(
 
 @asynccontextmanager
 async def opened(gateway: GatewayProcess) -> AsyncIterator[RawConnection]:
-    """A WebSocket whose first status came."""
+    """Yield a WebSocket that has received its first status message."""
     async with connected(gateway) as wire:
         await wire.open(gateway)
         yield wire
 
 
 def fields(gateway: GatewayProcess, **changed: str | None) -> dict[str, str]:
-    """The fields of a proper opening handshake; `changed` (with _ for -) replaces some, None leaves one out."""
+    """Return the headers of a valid opening handshake.
+
+    Keyword arguments override headers, with `_` in place of `-`. A value of None removes the header.
+    """
     proper = {"Host": f"127.0.0.1:{gateway.port}", "Authorization": f"Bearer {gateway.token}", **UPGRADE}
     names = {name.lower(): name for name in proper}
     for name, value in changed.items():

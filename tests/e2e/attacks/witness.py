@@ -19,16 +19,16 @@ from tests.e2e.attacks.wire import connected
 
 ASK_EVERY_S = 0.25
 CADENCE_S = 1.0
-"""Of `latency`."""
+"""Interval between `latency` messages."""
 PROBE_EVERY_S = 0.01
 NOISE_S = 0.2
-"""Of processor time. The system counts it in steps of 0.01 s, and a response may be read late."""
+"""Tolerance for CPU time measurements. The OS counts in steps of 0.01 s, and a response may be read late."""
 AT_ONCE = 50
 
 
 @dataclass
 class Witness:
-    """What it got, with the time of each."""
+    """A well-behaved client that records the messages it receives and their arrival times."""
 
     messages: list[dict[str, Any]] = field(default_factory=list)
     came_at: list[float] = field(default_factory=list)
@@ -36,7 +36,7 @@ class Witness:
     pongs: asyncio.Queue[None] = field(default_factory=asyncio.Queue)
 
     async def listen(self, socket: websockets.ClientConnection) -> None:
-        """Keep all that comes."""
+        """Record all incoming messages."""
         async for frame in socket:
             message = json.loads(frame)
             self.messages.append(message)
@@ -46,19 +46,19 @@ class Witness:
                 self.pongs.put_nowait(None)
 
     async def ask(self, socket: websockets.ClientConnection) -> None:
-        """Send a ping again and again; each pong must come."""
+        """Ping periodically, and fail if a pong does not arrive."""
         while True:
             await self.ask_once(socket)
             await asyncio.sleep(ASK_EVERY_S)
 
     async def ask_once(self, socket: websockets.ClientConnection) -> None:
-        """Send one ping, and see its pong."""
+        """Send one ping and wait for the pong."""
         await socket.send('{"type":"ping"}')
         async with asyncio.timeout(30):
             await self.pongs.get()
 
     def check(self) -> None:
-        """Nothing is missing and the cadence went on."""
+        """Assert that no message was missed and that `latency` messages kept arriving on schedule."""
         for before, after in zip(self.messages, self.messages[1:], strict=False):
             assert after["prev"] == before["seq"], f"the witness missed what was between {before} and {after}"
         beats = [at for at, result in zip(self.came_at, self.messages, strict=True) if result["type"] == "latency"]
@@ -74,7 +74,7 @@ def _longest_pause(times: list[float]) -> float:
 
 @asynccontextmanager
 async def witnessing(gateway: GatewayProcess) -> AsyncIterator[Witness]:
-    """Connect it, let the attack happen, and judge at the end."""
+    """Keep a witness connected during an attack, then check what it received."""
     witness = Witness()
     headers = {"Authorization": f"Bearer {gateway.token}"}
     url = f"ws://127.0.0.1:{gateway.port}/ws/cluster"
@@ -99,7 +99,7 @@ async def witnessing(gateway: GatewayProcess) -> AsyncIterator[Witness]:
 
 
 async def _last_word(witness: Witness, socket: websockets.ClientConnection) -> None:
-    """Whatever was sent before its pong must have come before it."""
+    """Exchange a final ping and pong, to ensure that all earlier messages have arrived."""
     pong_count = sum(message["type"] == "pong" for message in witness.messages)
     await socket.send('{"type":"ping"}')
     while sum(message["type"] == "pong" for message in witness.messages) <= pong_count:
@@ -124,7 +124,7 @@ async def comparing(gateway: GatewayProcess) -> AsyncIterator[None]:
 
 @asynccontextmanager
 async def attacked(errors: Path, **environment: str) -> AsyncIterator[GatewayProcess]:
-    """Start a gateway for one attack, and measure the waits of another client."""
+    """Start a dedicated gateway for an attack, and measure how long another client waits."""
     with running(errors, **environment) as gateway:
         assert gateway.token  # the first login imports PyJWT, whose memory is not the attack's doing
         async with comparing(gateway):
@@ -133,9 +133,9 @@ async def attacked(errors: Path, **environment: str) -> AsyncIterator[GatewayPro
 
 @contextmanager
 def _waits(gateway: GatewayProcess) -> Iterator[list[float]]:
-    """Give the processor time that the gateway used during each request of another client, in seconds.
+    """Yield a list that collects the gateway's CPU time, in seconds, during each request of a probe client.
 
-    Other load on the machine makes a client wait too, but does not count here. The client has a thread of its own,
+    Measuring CPU time excludes delays caused by other load on the machine. The client runs in its own thread,
     because the attack keeps the event loop busy.
     """
     waits: list[float] = []
@@ -163,7 +163,7 @@ def _waits(gateway: GatewayProcess) -> Iterator[list[float]]:
 
 
 async def _send_harmless(gateway: GatewayProcess, sizes: list[int]) -> None:
-    """Send as many bytes over as many connections, but only zeros that are not parsed."""
+    """Open one connection per entry in `sizes` and send that many zero bytes, which the gateway does not parse."""
     at_once = asyncio.Semaphore(AT_ONCE)
 
     async def send(size: int) -> None:

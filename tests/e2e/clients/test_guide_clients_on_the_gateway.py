@@ -1,7 +1,7 @@
 """Run the example clients from the Helios protocol docs, unmodified, against `helios-gateway --port 8080`.
 
 Those docs are not in the repository: set HELIOS_GUIDE to their path. Without it, these tests are skipped,
-also in CI. They need port 8080. The clients of `test_own_*.py` do the same, and always run.
+even in CI. They need port 8080. `test_own_*.py` use equivalent clients and always run.
 """
 
 import asyncio
@@ -90,7 +90,7 @@ async def running(*command: str | Path, **options: object) -> AsyncIterator[asyn
 
 
 async def until_printed(process: asyncio.subprocess.Process, *wanted: str) -> list[str]:
-    """Read lines until each text was found."""
+    """Read output lines until every string in `wanted` has appeared."""
     assert process.stdout is not None
     lines: list[str] = []
     missing = set(wanted)

@@ -28,7 +28,7 @@ FOLDER: Final = Path(__file__).parents[2] / "fixtures/etcd"
 
 
 class Capture:
-    """What sessions observe of a cluster, while a client writes through each member twice per second."""
+    """Records session observations while a client writes through each cluster member twice per second."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
@@ -38,19 +38,19 @@ class Capture:
         self._start_ns = time.monotonic_ns()
 
     def watch(self, member: EtcdMember) -> None:
-        """Begin to observe a member, and to write through it."""
+        """Start observing a member and writing through it."""
         self._ports |= {str(member.port): f"{member.name[1:]}2379", str(member.peer_port): f"{member.name[1:]}2380"}
         address = parse_address(member.url.replace("http", "etcd"))
         session = EtcdSession(Endpoint(address, Credentials()), SessionOptions(address.name, self._add, self._now_ns))
         self._tasks += [asyncio.create_task(session.run()), asyncio.create_task(self._keep_writing(member))]
 
     async def at(self, at_s: float, done: str) -> None:
-        """Wait until that time, and note what is done then."""
+        """Wait until `at_s`, then record `done` as the action taken at that time."""
         await asyncio.sleep(at_s - self._now_ns() / NS)
         self._lines.append({"t": round(self._now_ns() / NS, 3), "ctl": done})
 
     async def finish(self) -> str:
-        """End the sessions, and return the lines, with the same ports each time."""
+        """Stop the sessions and return the captured lines, with normalized port numbers."""
         for task in self._tasks:
             task.cancel()
         await asyncio.wait(self._tasks)

@@ -23,7 +23,7 @@ def etcd_version() -> str:
 
 @pytest.fixture
 async def create_cluster(tmp_path: Path, etcd_version: str) -> AsyncIterator[Callable[..., Cluster]]:
-    """Create clusters with the arguments of `Cluster` after the folder. Their processes end with the test."""
+    """A `Cluster` factory that supplies the folder and stops all processes at teardown."""
     clusters: list[Cluster] = []
 
     def create(**arguments: object) -> Cluster:

@@ -1,4 +1,4 @@
-"""The desktop app without its window, as a process that can be killed: `laptop.py URL FOLDER`."""
+"""A headless desktop app, run as a process that tests can kill: `laptop.py URL FOLDER`."""
 
 import asyncio
 import sys

@@ -1,10 +1,10 @@
 """Recreate each distribution's files and ports with real etcd, and check that all members are discovered.
 
-Each layout has network, mount and process namespaces and a root folder of its own, so it can use the real paths and
-ports. Member N is the machine 10.0.0.N, and the program runs on the first one. It cannot reach the other members'
-loopback interfaces.
+Each layout has its own network, mount and PID namespaces and root directory, so it can use the real paths and ports.
+Member N is on host 10.0.0.N. The application runs on the first host and cannot reach the other members' loopback
+interfaces.
 
-This table is written independently of the program's table.
+The layout table is written independently of the application's table.
 """
 
 import asyncio
@@ -38,14 +38,15 @@ _OWN_AND_LOOPBACK: Final = "https://{loopback}:2379,https://{ip}:2379"
 
 @dataclass(frozen=True)
 class Layout:
-    """One way to run etcd. In URLs and options, `{ip}` and `{loopback}` are those of the member's machine.
+    """An etcd deployment layout. In URLs and options, `{ip}` and `{loopback}` refer to the member's host.
 
-    files:     the CA, the client certificate and its key; none without TLS
-    leftovers: such files of another CA, from an earlier installation
-    user:      how users are enabled: "password", "certificate" (its common name), or "" for not at all
-    measured:  the members whose metrics can be reached
-    is_alone:  the other members cannot be reached at all
-    is_quick:  it is part of `make check`
+    Attributes:
+        files: The CA, client certificate and client key. Empty without TLS.
+        leftovers: Equivalent files for another CA, left by an earlier installation.
+        user: Authentication method: "password", "certificate" (by common name), or "" if disabled.
+        measured: The members whose metrics are reachable.
+        is_alone: Whether the other members are completely unreachable.
+        is_quick: Whether the layout runs in `make check`.
     """
 
     name: str
@@ -156,14 +157,17 @@ LAYOUTS: Final = (
 
 
 def run(layout: Layout) -> subprocess.CompletedProcess[str]:
-    """Build and check a layout in namespaces. It prints what the program shows, and exits with 0 if that is right."""
+    """Build and check a layout in a namespaced subprocess.
+
+    The subprocess prints the application's output, and exits with 0 if that output is correct.
+    """
     with tempfile.TemporaryDirectory() as root:
         command = [*UNSHARE, sys.executable, "-m", "tests.e2e.etcd.layouts", layout.name, root]
         return subprocess.run(command, capture_output=True, text=True, cwd=Path(__file__).parents[3], check=False)
 
 
 def _enter_root(root: Path) -> None:
-    """Change to a root folder in memory that has links to this machine's files, except to those of any distribution."""
+    """Chroot into a tmpfs that symlinks to the host's files, except for the paths used by any layout."""
     subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "layout", root], check=True)
     (root / ".host").mkdir()
     subprocess.run(["mount", "--rbind", "/", root / ".host"], check=True)
@@ -231,7 +235,7 @@ def _start(layout: Layout, number: int) -> subprocess.Popen[bytes]:
 
 
 def _etcdctl(layout: Layout, arguments: str) -> bool:
-    """Run etcdctl on the first machine, and return whether it works."""
+    """Run etcdctl on the first host and return whether it succeeded."""
     endpoint = layout.listens.partition(",")[0].format_map(_addresses(1))
     tls = [f"--{option}={path}" for option, path in zip(("cacert", "cert", "key"), layout.files, strict=False)]
     command = [ETCDCTL, f"--endpoints={endpoint}", *tls, *arguments.split()]

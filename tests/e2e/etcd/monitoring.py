@@ -18,7 +18,7 @@ from tests.support.monitors import live_monitor
 
 @asynccontextmanager
 async def monitored(*clusters: Cluster, files: Tls | None = None) -> AsyncIterator[tuple[Monitor, list[Incident]]]:
-    """Watch a cluster from its first member, and the first member of others with it. Yield the incidents, too."""
+    """Run one monitor against the first member of each cluster. Yield the monitor and a list of its incidents."""
     members = [next(iter(cluster.members.values())) for cluster in clusters]
     addresses = tuple(parse_address(member.url.replace("http", "etcd")) for member in members)
     config = ClusterConfig("Test", addresses, Credentials(), tls=files or Tls())

@@ -43,7 +43,7 @@ CLIENT = ISSUER.issue_cert("client")
 
 
 def without_key_usage(authority: trustme.CA) -> trustme.Blob:
-    """Return the certificate of a root as `openssl req -x509` makes it."""
+    """Return the root certificate without the key usage extension, as `openssl req -x509` creates it."""
     old = x509.load_pem_x509_certificate(authority.cert_pem.bytes())
     key = serialization.load_pem_private_key(authority.private_key_pem.bytes(), None)
     extensions = [extension for extension in old.extensions if not isinstance(extension.value, x509.KeyUsage)]
@@ -58,7 +58,7 @@ def client_file(certificate: trustme.LeafCert) -> Path:
 
 @dataclass(frozen=True)
 class Server:
-    """One member with a port and a socket with TLS, one of each without, and a port for its metrics."""
+    """An etcd member that listens on TLS and plaintext ports and sockets, and on a metrics port."""
 
     folder: Path
     port: int
@@ -67,7 +67,7 @@ class Server:
     certificate: Path
 
     def options(self, endpoint: str = "https://127.0.0.1:{0.port}", **changes: object) -> SourceOptions:
-        """Return options that work, with these changes."""
+        """Return working connection options, with `changes` applied."""
         name = etcd_endpoints(endpoint.format(self))
         options = SourceOptions(name=name, ca_file=Path(pem_file(ROOT.cert_pem)), cert_file=client_file(CLIENT))
         return replace(options, **changes)  # type: ignore[arg-type]
@@ -114,7 +114,7 @@ def running(etcd_version: str, tmp_path_factory: pytest.TempPathFactory) -> Iter
 
 @pytest.fixture
 def server(running: Server, monkeypatch: pytest.MonkeyPatch) -> Server:
-    """Also gives an older Python the strict defaults of 3.13."""
+    """The running server, with Python 3.13's strict TLS verification enabled on older versions too."""
     create = ssl.create_default_context
 
     def create_strict(cafile: str | None = None) -> ssl.SSLContext:
@@ -201,7 +201,7 @@ async def test_check_lists_steps_and_warns_if_unverified(server: Server) -> None
 
 
 async def assert_failure(options: SourceOptions, step: CheckStep, pattern: str) -> None:
-    """A session and the check must both say this, and the session must go on trying."""
+    """Assert that a session and the connection check both report `pattern`, and that the session keeps retrying."""
     phase, cause, message = await first_change(options)
     assert phase == Phase.BACKOFF
     assert cause == Cause.TLS

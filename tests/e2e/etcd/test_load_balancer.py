@@ -34,7 +34,7 @@ def is_open(port: int) -> bool:
 
 @asynccontextmanager
 async def through(front: tuple[str, ...], cluster: Cluster) -> AsyncIterator[tuple[Monitor, subprocess.Popen[bytes]]]:
-    """Start the cluster and its front, and watch it until all members have sent a status."""
+    """Start the cluster behind the `front` proxy, and monitor it until all members have sent a status."""
     await cluster.start()
     await cluster.repair()
     port = free_port()

@@ -30,12 +30,12 @@ from tests.support.waiting import until
 pytestmark = pytest.mark.real_server
 
 BOUND_TICKS: Final = 5
-"""How late the monitor may notice a change, in its own ticks: they take longer than a second on a busy machine."""
+"""Maximum detection delay. Measured in monitor ticks, which take longer than a second on a busy machine."""
 QUESTIONS: Final = ("leader", "has_leader", "term", "tolerance", "reachability")
 
 
 class Watch:
-    """What the monitor said about a cluster since it connected."""
+    """Records the monitor's statements about a cluster, for comparison with the ground truth."""
 
     def __init__(self, cluster: Cluster, monitor: Monitor) -> None:
         self._monitor = monitor
@@ -43,9 +43,9 @@ class Watch:
         # The members themselves notice late what happened just before.
         self._ticks_s = [monitor.now_ns() / NS - BOUND_TICKS]
         self.not_logged: set[str] = set()
-        """The questions whose answer no member knows."""
+        """Questions that the member logs cannot answer."""
         self._stated: list[tuple[float, float, Mapping[str, Hashable]]] = []
-        """Since when the statements may have been right, when they were made, and the statements by question."""
+        """Recorded statements, as (start of the tolerance window, time of the statements, answers by question)."""
         monitor.listen(self._on_observation)
 
     def _on_observation(self, observation: Observation, _events: object) -> None:
@@ -66,16 +66,16 @@ class Watch:
 
     @property
     def incidents(self) -> str:
-        """What the open incidents say."""
+        """The text of all open incidents."""
         return "; ".join(incident.text() for incident in self._monitor.state.open_incidents)
 
     def statements(self) -> dict[str, Hashable]:
-        """Return what the monitor says at present, by question."""
+        """Return the monitor's current statements, keyed by question."""
         claims = all_statements(assess(self._monitor.state))
         return {question: answer for question, answer in claims.items() if question.partition(" ")[0] in QUESTIONS}
 
     async def until_right(self, *unknown: str) -> None:
-        """Wait until the answers to all questions are right. Those to `unknown` ones may be missing."""
+        """Wait until all statements match the ground truth. Questions in `unknown` may remain unanswered."""
 
         def is_right() -> bool:
             truth = self._cluster.read_truth()[-1]
@@ -107,9 +107,9 @@ class Watch:
 async def watched(
     cluster: Cluster, credentials: Credentials | None = None, files: Tls | None = None
 ) -> AsyncIterator[Watch]:
-    """Watch a cluster from one of its members, which reports the others. Fail if a statement was false.
+    """Monitor a cluster, discovering its members from one address. Fail if the monitor makes a false statement.
 
-    The faults are repaired at the end, and the monitor must notice that.
+    On exit, all faults are repaired and the monitor must detect the recovery.
     """
     member = next(iter(cluster.members.values()))
     addresses = (parse_address(member.url.replace("http", "etcd")),)
@@ -245,7 +245,7 @@ async def find_follower(cluster: Cluster) -> EtcdMember:
 
 
 async def slow_disk(member: EtcdMember, delay_s: float) -> None:
-    """Make each write to the disk slower. Skip the test if this system does not allow that."""
+    """Delay the member's disk writes. Skip the test if the system does not allow it."""
     try:
         await member.slow_disk(delay_s)
     except FileNotFoundError:
@@ -262,14 +262,14 @@ async def write_until_noticed(cluster: Cluster, watch: Watch) -> None:
 
 
 async def write(cluster: Cluster) -> None:
-    """Write a value. The members refuse that if there is an election meanwhile, also because this machine is busy."""
+    """Write a value. Writes are rejected during elections, which machine load alone can trigger."""
     with suppress(EtcdError):
         await cluster.write()
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def cluster(tmp_path_factory: pytest.TempPathFactory, etcd_version: str) -> AsyncIterator[Cluster]:
-    """One cluster for all faults, since each of them is repaired."""
+    """A cluster shared by all fault tests, since each test repairs its fault."""
     cluster = Cluster(tmp_path_factory.mktemp("cluster"), options=["--quota-backend-bytes=2000000"])
     try:
         await cluster.start()

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.real_server
 
 
 def read_until(process: subprocess.Popen[str], wanted: str) -> str:
-    """Return the output up to the line with this text, which must come before the process ends."""
+    """Return the output up to the line containing `wanted`. Fail if the process exits first."""
     assert process.stdout is not None
     text = ""
     for line in process.stdout:

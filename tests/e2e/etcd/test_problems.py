@@ -24,7 +24,7 @@ from tests.support.waiting import until
 pytestmark = pytest.mark.real_server
 
 OF_BUSY_MACHINE = frozenset({"slow_disk", "starved", "slow_writes"})
-"""These causes can be right at any time."""
+"""Causes that a busy test machine can legitimately trigger at any time."""
 
 
 def causes(incidents: list[Incident]) -> list[tuple[str, bool]]:

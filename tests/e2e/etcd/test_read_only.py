@@ -21,7 +21,7 @@ _COUNTER = re.compile(
 
 
 async def counters(cluster: Cluster) -> Counter[str]:
-    """Return the calls by method, the entries of the Raft log, and the operations on keys, of all members."""
+    """Return the counts of calls by method, Raft log entries and key operations, summed over all members."""
     counts: Counter[str] = Counter()
     async with aiohttp.ClientSession() as http:
         for member in cluster.members.values():

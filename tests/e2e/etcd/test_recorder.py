@@ -28,13 +28,13 @@ KILLS: Final = 60 if IS_FUZZING else 6
 
 
 def environment_in(home: Path) -> dict[str, str]:
-    """Return the environment of a user with this home, who has not configured anything."""
+    """Return a clean environment with this home directory."""
     inherited_env = {name: value for name, value in os.environ.items() if not name.startswith(("HELIOS_", "XDG_"))}
     return {**inherited_env, "HOME": str(home)}
 
 
 def add_account(home: Path) -> None:
-    """Add the account of the laptop to the gateway."""
+    """Add the laptop's account to the gateway."""
     secret = home / "password"
     secret.write_text(PASSWORD)
     add: list[str | Path] = ["user", "add", "ada", "--role", "admin", "--password-file", secret]
@@ -55,7 +55,7 @@ class Victim:
         self._process = subprocess.Popen(self._command, env=self._environment)
 
     def kill(self) -> None:
-        """End the process without a warning."""
+        """Kill the process without a graceful shutdown."""
         self._process.kill()
         self._process.wait()
 

@@ -45,7 +45,7 @@ pytestmark = pytest.mark.real_server
 
 @dataclass
 class Recorders:
-    """The cluster at each recorder, and what their alert command has accepted or refused."""
+    """Each recorder's view of the cluster, and the notifications that the alert command accepted or refused."""
 
     nodes: SimulatedCluster
     tasks: dict[SharedCluster, asyncio.Task[None]] = field(default_factory=dict)
@@ -53,14 +53,17 @@ class Recorders:
     refused: list[Notification] | None = None
 
     async def deliver(self, _channel: object, _settings: object, notification: Notification) -> None:
-        """Stand in for the command."""
+        """Record the notification instead of running the alert command."""
         if self.refused is not None:
             self.refused.append(notification)
             raise DeliveryError("Refused.", "")
         self.delivered.append(notification)
 
     async def divided(self) -> list[SharedCluster]:
-        """Wait until two watch and one alerts. Return all, beginning with that one and the other watcher."""
+        """Wait until two recorders monitor the cluster and one of them sends alerts.
+
+        Return all recorders, with the alerting recorder first and the other monitoring recorder second.
+        """
 
         def duties(cluster: SharedCluster) -> int:
             return cluster.readiness().is_alerting + cluster.readiness().is_watched + cluster.watch_quality().has_data
@@ -69,7 +72,7 @@ class Recorders:
         return sorted(self.tasks, key=duties, reverse=True)
 
     async def stop(self, *clusters: SharedCluster) -> None:
-        """End these recorders."""
+        """Stop these recorders."""
         for cluster in clusters:
             self.tasks[cluster].cancel()
         done, _pending = await asyncio.wait([self.tasks.pop(cluster) for cluster in clusters])
@@ -99,7 +102,7 @@ async def recorders(server: NatsServer, tmp_path: Path, monkeypatch: pytest.Monk
 
 
 async def first_recorded_ns(cluster: SharedCluster, target: Path) -> int:
-    """Fetch the last ten minutes, and return when they begin."""
+    """Fetch the last ten minutes of history and return the time of the first observation."""
     assert await cluster.write_recording(target, time.time_ns() - 600 * 10**9, time.time_ns())
     with JournalReader(target) as reader:
         times = [observation.received_ns for _seq, observation in reader.observations()]

@@ -44,7 +44,7 @@ async def nats(server: NatsServer) -> AsyncIterator[NatsConnection]:
 
 
 async def record(path: Path, *seconds: int, responses: Container[int] = ()) -> Path:
-    """Record a tick at each of these seconds since `BEGIN_NS`, or a response of the cluster."""
+    """Record a tick at each of these seconds after `BEGIN_NS`, or a REST response if the second is in `responses`."""
     begin_ns = BEGIN_NS + seconds[0] * NS
     recorder = JournalAppender(path, RunInfo(begin_ns, "test", FOLD_VERSION, {"cluster": "orders"}))
     await recorder.open()
@@ -58,7 +58,7 @@ async def record(path: Path, *seconds: int, responses: Container[int] = ()) -> P
 
 
 async def found(nats: NatsConnection, journal: Path) -> list[int]:
-    """Return the seconds from -10 to 100 that a recorder with this journal finds."""
+    """Fetch seconds -10 to 100 as the recorder that owns `journal`, and return the observation times in seconds."""
     target = journal.with_suffix(".helios")
     if not await SharedRecordings(nats).find(ORDERS, journal, BEGIN_NS - 10 * NS, BEGIN_NS + 100 * NS, target):
         return []

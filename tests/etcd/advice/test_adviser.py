@@ -89,7 +89,7 @@ def test_after_data_loss_the_earlier_backups_are_kept() -> None:
 
 
 def commands_after_checkpoint(tool: ToolAccess, address: str = "b:1") -> list[str]:
-    """Return the commands of all rules for a checkpoint whose author has chosen these values."""
+    """Return every rule's suggested commands after restoring a checkpoint crafted with these values."""
     state = FakeEtcdCluster(calm_s=1).state
     observers = {
         name: replace(observer, capabilities=replace(observer.capabilities, tool=tool))

@@ -25,7 +25,7 @@ AUTHORITY = trustme.CA()
 
 
 class Greeter(asyncio.Protocol):
-    """Sends something before the client does, as a gRPC server does, and closes."""
+    """A server that sends data first, like a gRPC server, and then closes the connection."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Greet the client."""

@@ -10,7 +10,7 @@ BEAT_NS = 5 * NS // 3
 
 
 def intervals(links: int, first_ns: int, size: int, count: int = 8) -> tuple[LinkBytes, ...]:
-    """Return the intervals of 2 s of a member whose links all beat at the same time, which is the worst case."""
+    """Return byte counts per 2 s interval for the worst case, in which all links send heartbeats simultaneously."""
     link_bytes: tuple[LinkBytes, ...] = ()
     for since_ns in range(0, count * 2 * NS, 2 * NS):
         beats = sum(since_ns <= at_ns < since_ns + 2 * NS for at_ns in range(first_ns, 20 * NS, BEAT_NS))

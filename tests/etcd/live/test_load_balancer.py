@@ -14,7 +14,7 @@ from tests.support.etcd.fake_member import FakeMember, client_of
 
 
 class SlowLoginMember(FakeMember):
-    """It responds to a login only after it has refused two more calls."""
+    """A member that delays its login response until it has rejected two more calls."""
 
     def __init__(self) -> None:
         super().__init__()

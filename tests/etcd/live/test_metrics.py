@@ -26,7 +26,7 @@ def between(before: Metrics | None, after: Metrics) -> Scrape:
 
 
 def written_between(before: tuple[int, ...], after: tuple[int, ...]) -> Sequence[DiskWrites]:
-    """Return the writes between two responses with these numbers of values up to 1, 2, 256 ms and in total."""
+    """Return the disk writes between two scrapes, given their bucket counts for 1 ms, 2 ms, 256 ms and +Inf."""
     name = "etcd_disk_wal_fsync_duration_seconds_bucket"
     limits = ("0.001", "0.002", "0.256", "+Inf")
     first, second = (

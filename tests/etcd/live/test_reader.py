@@ -20,7 +20,7 @@ def contacts_of(cluster: FakeEtcdCluster, name: str) -> dict[str, Contact]:
 
 
 def at(seconds: float) -> int:
-    """Return a time of the run. The members respond in the middle of each second."""
+    """Convert seconds since the start to a timestamp. The members respond in the middle of each second."""
     return START_NS + round(seconds * NS)
 
 

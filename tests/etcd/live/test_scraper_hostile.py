@@ -21,7 +21,7 @@ from tests.support.etcd.hostile_member import ON_METRICS, Respond, healthy_respo
 
 @asynccontextmanager
 async def scraper_of(respond: Respond) -> AsyncIterator[Scraper]:
-    """Yield a scraper that has found the metrics of a member, which responds like this from now on."""
+    """Yield a scraper that has discovered a member's metrics endpoint. `respond` handles all further requests."""
     async with serving(lambda request: respond(request) if request.number else healthy_response(request)) as (port,):
         scraper = Scraper(Connector(Endpoint(parse_address(f"etcd://127.0.0.1:{port}"), Credentials())))
         try:
@@ -33,7 +33,7 @@ async def scraper_of(respond: Respond) -> AsyncIterator[Scraper]:
 
 @pytest.fixture(autouse=True)
 def _no_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let a size limit end each attack, instead of the timeout."""
+    """Ensure that each attack is stopped by a size limit rather than the timeout."""
     monkeypatch.setattr("helios_desktop.etcd.live.scraper.METRICS_TIMEOUT_S", 60)
 
 

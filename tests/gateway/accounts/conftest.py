@@ -20,7 +20,7 @@ def passwords() -> WatchedPasswords:
 
 @pytest.fixture
 def database(tmp_path: Path) -> Iterator[AccountDatabase]:
-    """What the command line writes to."""
+    """The account database that the CLI writes to."""
     with closing(AccountDatabase(tmp_path / "data" / "accounts.sqlite")) as database:
         yield database
 

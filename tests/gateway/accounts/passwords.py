@@ -24,7 +24,7 @@ class WatchedPasswords(Passwords):
         self.may_go.set()
 
     def is_correct(self, password: str, hashed: str | None) -> bool:
-        """Also notes whether there was a hash to check against."""
+        """Verify the password, and record whether there was a hash to check against."""
         self.threads.add(threading.get_ident())
         self.is_asked.set()
         assert self.may_go.wait(60)

@@ -112,7 +112,7 @@ def test_dummy_hash_has_the_parameters_of_real_hashes() -> None:
         seen = ""
 
         def verify(self, hash: str | bytes, password: str | bytes) -> Literal[True]:  # noqa: A002  # argon2's own
-            """Note what is compared with."""
+            """Record the hash, then verify the password against it."""
             Seeing.seen = str(hash)
             return super().verify(hash, password)
 

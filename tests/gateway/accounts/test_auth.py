@@ -23,7 +23,7 @@ LIFETIMES = TokenLifetimes(life_s=10, refresh_life_s=30, key_life_s=15)
 
 
 class Changing:
-    """Accounts whose password is their name, and which the test changes."""
+    """A mutable account store in which each password equals the username."""
 
     def __init__(self, *names: str) -> None:
         self.accounts = {name: Account(name, AccountRole.ADMIN) for name in names}
@@ -35,21 +35,21 @@ class Changing:
         return self.accounts[username] if username in self.accounts and username == password else LoginFailure.WRONG
 
     def find(self, username: str) -> Account | None:
-        """The account as it is now."""
+        """Return the current version of the account."""
         return self.accounts.get(username)
 
     async def reload(self) -> None:
-        """Count it."""
+        """Count the reload."""
         self.reloads += 1
         if self.reloads == 3:
             self.third_reload.set()
 
     def logins(self) -> tuple[()]:
-        """Nothing is saved."""
+        """Return no saved logins."""
         return ()
 
     async def save_login(self, username: str, address: str) -> None:
-        """Nothing is saved."""
+        """Discard the login."""
 
 
 @pytest.fixture
@@ -256,7 +256,7 @@ async def test_other_jwt_algorithms_are_rejected(auth: AuthService, algorithm: s
 
 
 def forged(auth: AuthService, token: str, changes: dict[str, Any], kid: str | None = None) -> str:
-    """A token with other claims (None: without), signed by the gateway's own key."""
+    """Return a token with modified claims, signed with the gateway's own key. A value of None removes the claim."""
     key = auth._keys.current()
     claims = jwt.decode(token, options={"verify_signature": False}) | changes
     return jwt.encode(
@@ -426,7 +426,7 @@ async def test_repr_shows_no_secret(auth: AuthService) -> None:
 
 @dataclass(eq=False)
 class Known:
-    """What the simple model knows of a login."""
+    """The reference model's state for one session."""
 
     user: str
     sid: str
@@ -445,7 +445,7 @@ class Known:
 
 
 class Sequences(RuleBasedStateMachine):
-    """Any order of logins, refreshes (also of used tokens), ends and time, against the model."""
+    """Checks random sequences of logins, refreshes (including token reuse), revocations and waits against a model."""
 
     refreshes: Bundle[tuple[Known, str]] = Bundle("refreshes")
 
@@ -460,12 +460,12 @@ class Sequences(RuleBasedStateMachine):
         self.runner = asyncio.Runner()
 
     def teardown(self) -> None:
-        """End the loop."""
+        """Close the event loop."""
         self.runner.close()
 
     @rule(target=refreshes, user=st.sampled_from(["ada", "bob"]))
     def log_in(self, user: str) -> tuple[Known, str]:
-        """Give the model a new login."""
+        """Log in and add the session to the model."""
         answer = self.runner.run(log_in(self.auth, user, user))
         login = Known(user, sid_of(answer))
         self.known.append(login)
@@ -488,13 +488,13 @@ class Sequences(RuleBasedStateMachine):
 
     @rule(one=refreshes)
     def log_out(self, one: tuple[Known, str]) -> None:
-        """End one."""
+        """Log out of one session."""
         self.auth.log_out(one[0].sid)
         one[0].is_ended = True
 
     @rule(user=st.sampled_from(["ada", "bob"]))
     def change_account(self, user: str) -> None:
-        """End those of a user whose account was changed."""
+        """Modify a user's account, which revokes their sessions."""
         account = self.accounts.accounts[user]
         self.accounts.accounts[user] = Account(user, account.role, account.revision + 1)
         self.runner.run(self.auth.check_accounts())
@@ -502,14 +502,14 @@ class Sequences(RuleBasedStateMachine):
 
     @rule(user=st.sampled_from(["ada", "bob"]))
     def revoke_user(self, user: str) -> None:
-        """End those of a user."""
+        """Revoke a user's sessions."""
         self.auth.revoke_user(user)
         self._end(user)
 
     @precondition(lambda self: len(self.known) > 3)
     @rule()
     def revoke_all(self) -> None:
-        """End all."""
+        """Revoke all sessions."""
         self.auth.revoke_all()
         self._end("ada")
         self._end("bob")
@@ -522,7 +522,7 @@ class Sequences(RuleBasedStateMachine):
 
     @invariant()
     def each_token_is_worth_what_the_model_says(self) -> None:
-        """The same tokens are valid, the same sessions exist, and each end was reported once."""
+        """Assert that token validity and session states match the model, and that no revocation is reported twice."""
         now_s = self.clock.now_s
         for login in self.known:
             for token, until_s in login.tokens:

@@ -25,7 +25,7 @@ Command = Callable[..., None]
 
 @pytest.fixture
 def command(file: AccountFile, passwords: WatchedPasswords, monkeypatch: pytest.MonkeyPatch) -> Command:
-    """`helios-gateway user`, with a password where it asks for one."""
+    """Return a function that runs `helios-gateway user` and answers its password prompts."""
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
     monkeypatch.setattr("helios_desktop.service.user_command.Passwords", lambda: passwords)
 

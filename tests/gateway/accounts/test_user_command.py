@@ -20,14 +20,14 @@ CHEAP = Passwords(PasswordHasher(time_cost=1, memory_cost=8, parallelism=1))
 
 
 class ScriptedTerminal:
-    """Answers what it is asked, in order; after the last one comes the end of input."""
+    """Answers prompts from a script, and signals EOF once the script is exhausted."""
 
     def __init__(self) -> None:
         self.answers: list[str] = []
         self.asked: list[str] = []
 
     def __call__(self, prompt: str) -> str:
-        """The next answer."""
+        """Return the next answer."""
         self.asked.append(prompt)
         if not self.answers:
             raise EOFError
@@ -56,7 +56,7 @@ Run = Callable[..., tuple[int, str, str]]
 
 @pytest.fixture
 def run(terminal: ScriptedTerminal, database: AccountDatabase, capsys: pytest.CaptureFixture[str]) -> Run:
-    """Runs the command, and returns its exit code and both outputs."""
+    """Return a function that runs the command and returns its exit code, stdout and stderr."""
 
     def running(*arguments: str) -> tuple[int, str, str]:
         place = ["--accounts", str(database.path)] if arguments else []
@@ -69,7 +69,7 @@ def run(terminal: ScriptedTerminal, database: AccountDatabase, capsys: pytest.Ca
 
 @pytest.fixture
 def add(run: Run, terminal: ScriptedTerminal) -> Callable[..., None]:
-    """Adds an account."""
+    """Return a function that adds an account."""
 
     def adding(name: str, *arguments: str) -> None:
         terminal.answers = [SECRET, SECRET]

@@ -26,7 +26,7 @@ def logged(caplog: pytest.LogCaptureFixture, part: str) -> int:
 async def log_in(
     served: RunningGateway, username: str, password: str, address: str = ""
 ) -> tuple[int, str, str | None]:
-    """Status, body, Retry-After."""
+    """Attempt a login and return the status, body and Retry-After header."""
     headers = {"X-Forwarded-For": address} if address else {}
     body = {"username": username, "password": password}
     async with served.http.post(f"{served.url}/api/auth/login", json=body, headers=headers) as answer:
@@ -34,7 +34,10 @@ async def log_in(
 
 
 async def upgrade(served: RunningGateway, address: str = "") -> tuple[int, str, str | None]:
-    """Return the same for a WebSocket handshake. If the socket opens, close it."""
+    """Attempt a WebSocket handshake and return the status, body and Retry-After header.
+
+    Close the socket if it opens.
+    """
     headers = {**served.headers, **UPGRADE} | ({"X-Forwarded-For": address} if address else {})
     async with served.http.get(f"{served.url}/ws/cluster", headers=headers) as answer:
         text = "" if answer.status == 101 else await answer.text()
@@ -44,7 +47,7 @@ async def upgrade(served: RunningGateway, address: str = "") -> tuple[int, str, 
 
 @asynccontextmanager
 async def witness(served: RunningGateway) -> AsyncIterator[None]:
-    """A client that must not be affected: it gets its messages without a gap."""
+    """Keep a well-behaved client connected, and assert that it misses no messages."""
     async with await served.open() as ws:
         last = await ws.receive_json(timeout=60)
         yield

@@ -46,7 +46,7 @@ class Authority:
         self.renew()
 
     def issue(self) -> trustme.LeafCert:
-        """A certificate for this machine."""
+        """Issue a certificate for localhost."""
         return self._ca.issue_cert("localhost", "127.0.0.1")
 
     def renew(self) -> None:
@@ -83,7 +83,7 @@ class Secure:
     trust: ssl.SSLContext
 
     async def open(self) -> Socket:
-        """Log in, and return a socket that has had its first status."""
+        """Log in and return a socket that has received its initial status."""
         url = self.gateway.ports["node1"].url
         headers = {"Authorization": f"Bearer {await log_in(url, ssl=self.trust)}"}
         socket = await self.http.ws_connect(f"{url}/ws/cluster", headers=headers)
@@ -91,7 +91,7 @@ class Secure:
         return socket
 
     async def until_renewed(self, serial: Any) -> None:
-        """Wait until a new client is shown another certificate than this."""
+        """Wait until new clients receive a certificate whose serial number differs from `serial`."""
 
         async def is_renewed() -> bool:
             return bool(await self.serial_shown() != serial)
@@ -99,7 +99,7 @@ class Secure:
         await until(is_renewed)
 
     async def serial_shown(self, host: str = "127.0.0.1") -> Any:
-        """The serial number of the certificate that a new client is shown."""
+        """Return the serial number of the certificate presented to a new client."""
         reader, writer = await asyncio.open_connection(host, self.port, ssl=self.trust)
         serial = writer.get_extra_info("ssl_object").getpeercert()["serialNumber"]
         writer.close()
@@ -120,7 +120,7 @@ async def secure(authority: Authority, certificates: Certificates) -> AsyncItera
 
 
 async def silent(port: int, source: str) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """Connect from that loopback address, and send nothing."""
+    """Connect from the loopback address `source` and send nothing."""
     return await asyncio.open_connection("127.0.0.1", port, local_addr=(source, 0))
 
 

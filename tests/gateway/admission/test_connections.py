@@ -29,7 +29,7 @@ from tests.support.waiting import DEADLINE_S, until
 pytestmark = [pytest.mark.slow, loopback_addresses]
 
 LIMITS = replace(QUIET_LIMITS, connections=8, header_s=3600, body_s=3600)
-"""Timeouts never free a connection during a test."""
+"""Limits with timeouts too long to close a connection during a test."""
 GET = b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n"
 POST = b"POST /api/auth/login HTTP/1.1\r\nHost: localhost\r\n"
 PARTIAL_BODY = POST + b"Content-Length: 99\r\n\r\n{"

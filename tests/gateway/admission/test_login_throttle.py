@@ -18,7 +18,7 @@ from helios_protocol.endpoints import LoginResponse
 
 
 class Attacked:
-    """The logins of ada. `guesses` counts the wrong passwords that were checked."""
+    """Login throttle driver for attacks on the user "ada". `guesses` counts the wrong passwords that were checked."""
 
     def __init__(self, accounts: AccountFile) -> None:
         self.now_s = 0.0
@@ -29,7 +29,7 @@ class Attacked:
         )
 
     async def attack(self, addresses: int, minutes: int) -> None:
-        """Guess from each address once per minute, and so use up whatever is allowed."""
+        """Guess a password from each address once per minute, exhausting the rate limit."""
 
         async def guess() -> LoginFailure:
             self.guesses += 1

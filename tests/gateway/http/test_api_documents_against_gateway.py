@@ -31,8 +31,9 @@ from tests.support.waiting import until
 
 Message = dict[str, Any]
 NOT_ANSWERED_WELL: Final = {"/ws/cluster", "/api/auth/login", "/api/v1/auth/logout", "/api/recording"}
-"""The socket, the second paths of calls that were made well by their first, and the recording, which needs a real
-cluster.
+"""Paths that never return 200 in this run.
+
+These are the WebSocket, aliases of routes tested under another path, and the recording, which needs a real cluster.
 """
 NOT_ALWAYS_MEASURED: Final = {
     "latency": {"aggregated", "peers"},
@@ -76,7 +77,7 @@ class Seen:
 
 @pytest.fixture(scope="module")
 def seen() -> Seen:
-    """One run for all tests of this module: a cluster in which everything happens."""
+    """The results of one gateway run that exercises every kind of event, shared by all tests in this module."""
     seen = Seen()
     asyncio.run(_look(seen))
     return seen

@@ -19,7 +19,7 @@ OPENMETRICS = "application/openmetrics-text; version=1.0.0"
 
 
 async def figures(served: RunningGateway) -> dict[tuple[str, str], float]:
-    """Every sample of `/metrics`, by its name and the value of its label."""
+    """Return all `/metrics` samples, keyed by name and label value."""
     status, text = await served.ask("GET", "/metrics")
     assert status == 200
     families: Any = text_string_to_metric_families(text)

@@ -31,7 +31,7 @@ END_REQUESTS_EARLY = "window.timeout = AbortSignal.timeout; AbortSignal.timeout 
 
 
 class Route:
-    """The way from the browser to the gateway. While it is not open, it holds back all data and closes nothing."""
+    """A TCP proxy between browser and gateway. Clearing `is_open` stalls all traffic without closing connections."""
 
     def __init__(self) -> None:
         self.port = 0
@@ -39,7 +39,7 @@ class Route:
         self.is_open.set()
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Pass on one connection."""
+        """Proxy one connection."""
         with closing(writer), suppress(OSError):
             from_gateway, to_gateway = await asyncio.open_connection("127.0.0.1", self.port)
             await asyncio.gather(self._copy(reader, to_gateway), self._copy(from_gateway, writer))
@@ -55,7 +55,7 @@ class NamedByAnAttacker(MonitoredSimulation):
     """A cluster whose names contain HTML."""
 
     def overview(self) -> dict[str, Any]:
-        """Return the overview with these names."""
+        """Return the overview with the malicious names."""
         text = json.dumps(super().overview())
         payload: dict[str, Any] = json.loads(text.replace("node1", json.dumps(HOSTILE)[1:-1]))
         return payload | {"headline": HOSTILE, "cluster": HOSTILE, "environment": HOSTILE}
@@ -75,7 +75,7 @@ def route() -> Route:
 
 @pytest.fixture
 async def page(cluster: MonitoredSimulation, route: Route, tmp_path: Path) -> AsyncIterator[Page]:
-    """The page of a gateway, before the login."""
+    """Yield the gateway's web page, before login."""
     billing = MonitoredSimulation(Simulation(seed=7, nodes=1, is_stable=True), now_ns=time.time_ns)
     gateway = Gateway({"orders": cluster, "billing": billing}, GatewayOptions(DEMO_ACCOUNTS, port=0))
     async with (

@@ -23,7 +23,7 @@ HANGS, HUGE, SMALL = 1, 2, 3
 
 
 class ThreeParts(SimulatedCluster):
-    """A cluster whose parts behave as their start says."""
+    """A cluster whose recording parts are small, are huge or hang, depending on the requested start time."""
 
     files: list[Path]
 
@@ -37,7 +37,7 @@ class ThreeParts(SimulatedCluster):
 
 
 class Fetcher:
-    """One login at a gateway with such a cluster."""
+    """A logged-in client that fetches recording parts from a `ThreeParts` cluster."""
 
     def __init__(self, http: aiohttp.ClientSession, token: str, files: list[Path]) -> None:
         self.files = files

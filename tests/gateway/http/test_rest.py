@@ -53,7 +53,7 @@ async def test_refresh_responds_like_login_and_works_once(served: RunningGateway
 
 
 def shape(value: Any, path: str = "") -> set[tuple[str, str]]:
-    """Return the paths and JSON types in a value, without names of nodes and metrics. A list has its first item's."""
+    """Return the paths and JSON types in a value, ignoring node and metric names and all but the first list item."""
     if isinstance(value, dict):
         is_map = path.endswith((".peers", ".metrics", ".labels"))
         return {part for key, item in value.items() for part in shape(item, f"{path}.{'*' if is_map else key}")}

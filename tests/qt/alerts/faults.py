@@ -6,7 +6,7 @@ STOPPED = {"error": "Failed to retrieve cluster status", "node_stopped": True}
 
 
 def wait(seconds: int, *fakes: FakeCluster) -> None:
-    """Let time pass for these clusters. All nodes that are not stopped send their status."""
+    """Advance time for these clusters while all running nodes send their status."""
     for _ in range(seconds):
         for fake in fakes:
             fake.wait(1)
@@ -17,7 +17,7 @@ def lose_leader(fake: FakeCluster) -> None:
 
 
 def recover(fake: FakeCluster) -> None:
-    """Make node2 leader, with node1 as a follower, and let all report for long enough that the incident is over."""
+    """Make node2 the leader and node1 a follower, then send reports until the incident is resolved."""
     fake.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 5})
     for second in range(1, 40):
         for node in ("node1", "node2", "node3"):

@@ -38,7 +38,7 @@ def _serve() -> AbstractAsyncContextManager[tuple[ClusterConfig, DemoAccess]]:
 
 
 class AlertsDriver:
-    """Clusters whose messages the test sends, with their alerts."""
+    """Test driver that runs `Alerting` on fake clusters and records its notifications."""
 
     def __init__(self, folder: Path) -> None:
         self.settings = LiveSettings(SettingsFile(folder))
@@ -48,11 +48,11 @@ class AlertsDriver:
         self.alerting.notified.connect(self.notified.append)
 
     def want(self, alerts: AlertSettings) -> None:
-        """Let the user have set this."""
+        """Set the user's alert settings."""
         self.settings.read = (Settings(alerts=alerts), ())
 
     def open(self, fake: FakeCluster) -> OpenCluster:
-        """Open one that somebody else watches."""
+        """Add a cluster with an externally driven monitor to the fleet."""
         cluster = open_cluster(fake.monitor)
         add_to_fleet(self.fleet, cluster)
         return cluster
@@ -149,7 +149,7 @@ def test_gateways_that_are_lost_together_are_shown_once(driver: AlertsDriver, li
 
 
 class Screen:
-    """Where notifications are written down; none can be shown while there is a `problem`."""
+    """A fake notification service that records calls. Set `problem` to make it unavailable."""
 
     def __init__(self) -> None:
         self.shown: list[tuple[Any, Notice]] = []
@@ -157,30 +157,30 @@ class Screen:
         self.problem = ""
 
     async def connect(self) -> None:
-        """As a service does."""
+        """Raise `NoServiceError` if `problem` is set."""
         if self.problem:
             raise NoServiceError(self.problem)
 
     async def show(self, key: Any, notice: Notice) -> None:
-        """Write it down."""
+        """Record the notification."""
         await self.connect()
         self.shown.append((key, notice))
 
     async def withdraw(self, key: Any) -> None:
-        """Write it down."""
+        """Record the withdrawal."""
         self.gone.append(key)
 
     async def close(self) -> None:
-        """Nothing is open."""
+        """Do nothing, since there is no connection to close."""
 
     @property
     def titles(self) -> list[str]:
-        """Of all that was shown."""
+        """The titles of all notifications shown so far."""
         return [notice.title for _key, notice in self.shown]
 
 
 class FakeDesktop:
-    """The user's desktop: its screen, its clock, and notifications on them."""
+    """`DesktopNotifications` with a fake notification service and tray."""
 
     def __init__(self, driver: AlertsDriver) -> None:
         self.screen = Screen()

@@ -28,7 +28,7 @@ LOST = Notice("prod-eu: No leader", "<b>node1</b> & others", "critical", "dialog
 
 @pytest.fixture
 async def bus(qapp: QApplication, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> AsyncIterator[str]:
-    """Give a bus of this test's own, which is the session's."""
+    """Run a private D-Bus as the session bus for this test."""
     async with session_bus(tmp_path) as address:
         monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", address)
         yield address

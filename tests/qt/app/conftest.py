@@ -23,7 +23,7 @@ from tests.support.qt.app import Start, make_cluster_manager, open_window
 
 @pytest.fixture
 async def program(tmp_path: Path) -> AsyncIterator[ClusterManager]:
-    """Give a program on folders of its own, without a keyring."""
+    """Yield a `ClusterManager` with temporary directories and no keyring."""
     application = make_cluster_manager(tmp_path)
     yield application
     await application.fleet.end()
@@ -33,14 +33,14 @@ async def program(tmp_path: Path) -> AsyncIterator[ClusterManager]:
 async def host(
     qapp: QApplication, program: ClusterManager, settings: QSettings, tmp_path: Path
 ) -> AsyncIterator[WindowHost]:
-    """Give the host of its window, which is open and empty."""
+    """Yield a `WindowHost` with an open, empty window."""
     async with open_window(qapp, program, settings, tmp_path) as host:
         yield host
 
 
 @pytest.fixture
 def keyring() -> Secrets | None:
-    """Give no keyring. A test module can replace this with secrets that outlast the program."""
+    """Return no keyring. Test modules can override this fixture with secrets that survive a restart."""
     return None
 
 
@@ -51,7 +51,7 @@ def last(tmp_path: Path) -> SessionFile:
 
 @pytest.fixture
 def start(qapp: QApplication, settings: QSettings, last: SessionFile, keyring: Secrets | None, tmp_path: Path) -> Start:
-    """Return the way to run the program, which restores its last session."""
+    """Return a context manager that runs the application and restores its last session."""
 
     @asynccontextmanager
     async def run() -> AsyncIterator[MainWindow]:

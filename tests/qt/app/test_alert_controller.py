@@ -32,14 +32,14 @@ pytestmark = pytest.mark.slow
 
 
 class WindowDriver(NamedTuple):
-    """A program, its window, and its alerts."""
+    """The application's cluster manager, window host and alert controller."""
 
     program: ClusterManager
     host: WindowHost
     telling: AlertController
 
     def open(self, fake: FakeCluster) -> OpenCluster:
-        """Open a cluster that somebody else watches."""
+        """Add a cluster with an externally driven monitor to the fleet."""
         cluster = open_cluster(fake.monitor)
         add_to_fleet(self.program.fleet, cluster)
         return cluster
@@ -49,7 +49,7 @@ class WindowDriver(NamedTuple):
 async def driver(
     qapp: QApplication, program: ClusterManager, host: WindowHost, monkeypatch: pytest.MonkeyPatch
 ) -> AsyncIterator[WindowDriver]:
-    """Return the alerts of a program, on a desktop without notifications."""
+    """Yield a driver with a running alert controller, on a desktop without a notification service."""
     monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", "unix:path=/nowhere")
     window_driver = WindowDriver(program, host, AlertController(qapp, program, host.window, host.settings))
     window_driver.telling.begin()

@@ -25,7 +25,7 @@ LIVE = ("Demo [DEMO] · Helios", "Pause")
 
 @pytest.fixture
 async def window(recorded: FakeCluster, host: WindowHost, program: ClusterManager) -> AsyncIterator[MainWindow]:
-    """Give a window that shows the first of two open clusters, which has had an election."""
+    """Yield a window that shows the first of two open clusters, which has had an election."""
     for fake in (recorded, FakeCluster(name="Other", environment="")):
         add_to_fleet(program.fleet, open_cluster(fake.monitor))
     yield host.window
@@ -33,7 +33,7 @@ async def window(recorded: FakeCluster, host: WindowHost, program: ClusterManage
 
 
 def seen(window: MainWindow) -> tuple[str, str]:
-    """Return the title, and the text of the button that pauses or leads back; "" on a page."""
+    """Return the window title and the text of the pause/back button, or "" if the button is hidden."""
     button = window.panels.header.pause
     return window.windowTitle(), button.text() if button.isVisible() else ""
 

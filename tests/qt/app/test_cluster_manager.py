@@ -1,4 +1,4 @@
-"""Several clusters with real gateways in one program are monitored and recorded independently."""
+"""One application monitors and records several clusters independently, using real gateways."""
 
 from contextlib import AsyncExitStack
 from pathlib import Path

@@ -58,7 +58,7 @@ class Site:
 
 @pytest.fixture
 def accepted_sockets(monkeypatch: pytest.MonkeyPatch) -> list[socket.socket]:
-    """Give the servers' ends of all connections. aiohttp does not know those that are still in their TLS handshake."""
+    """Collect the server-side socket of every connection, since aiohttp does not track pending TLS handshakes."""
     connections = []
     original_accept = socket.socket.accept
 
@@ -140,14 +140,14 @@ async def accept(window: MainWindow, dialog: ConnectDialog, *, approves: bool = 
 
 @dataclass
 class Change:
-    """The change of one field. Unless it `keeps_socket`, the gateway cannot be reached before.
+    """An edit to one connection field. Unless `keeps_socket` is set, the gateway is unreachable before the edit.
 
     Attributes:
-        act: What the user does.
-        before: How the saved cluster differs from the one that works.
-        is_applied: Checks the window.
-        secrets: The password and the token in the keyring afterwards.
-        has_server: False for the fields of etcd, which are followed only as far as the running monitor.
+        act: Performs the edit in the form.
+        before: Fields in which the saved cluster initially differs from the working configuration.
+        is_applied: Returns whether the window reflects the edit.
+        secrets: The password and token expected in the keyring afterwards.
+        has_server: False for etcd fields, which are only checked on the running monitor.
     """
 
     act: Callable[[ConnectForm], object]
@@ -171,7 +171,7 @@ def new_token(site: Site) -> Change:
 
 
 def new_key(site: Site) -> Change:
-    """A key can only be replaced together with its certificate."""
+    """Return an edit that replaces both the key and its certificate, since they must match."""
     other = pem_file(trustme.CA().issue_cert("other").private_key_and_cert_chain_pem)
     path = site.cluster.cert_file
     return Change(lambda form: enter(form, cert_file=path, key_file=path), {"cert_file": other, "key_file": other})
@@ -385,7 +385,7 @@ async def test_second_launch_asks_for_new_host(
 
 @pytest.fixture
 async def overridden(host: WindowHost, site: Site) -> SavedCluster:
-    """Give a saved cluster that is open with another user and CA, as from the command line."""
+    """Return a saved cluster that was opened with its user and CA overridden, as on the command line."""
     cluster = replace(site.cluster, username="other", ca_file="")
     host.saved_clusters.save(cluster)
     await host.secrets.set("prod", "password", "of the other user")
@@ -487,7 +487,7 @@ async def test_mute_survives_another_address_and_a_restart(start: Start, last: S
 
 
 def form_cluster(servers: Sequence[SpecServer], leader: SpecServer, term: int) -> None:
-    """Make these servers the members."""
+    """Configure these servers as the members of one cluster."""
     nodes = [server.status["node_id"] for server in servers]
     for node, server in zip(nodes, servers, strict=True):
         peers = [other for other in nodes if other != node]
@@ -503,7 +503,7 @@ async def until_healthy(window: MainWindow, servers: Sequence[SpecServer]) -> No
 
 @pytest.fixture
 async def servers() -> AsyncIterator[list[SpecServer]]:
-    """Give six gateways, of which the first three form a cluster."""
+    """Yield six gateways, of which the first three form a cluster."""
     async with AsyncExitStack() as stack:
         gateways = [await stack.enter_async_context(spec_server()) for _ in range(6)]
         for number, gateway in enumerate(gateways, start=1):

@@ -23,7 +23,7 @@ BARE = ClusterConfig("127.0.0.1:11", (parse_address("http://127.0.0.1:11"),), Cr
 
 
 class Home:
-    """What remains after a run: saved clusters, secrets, journals, and the last session."""
+    """State that persists between runs: saved clusters, secrets, journals, and the last session."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -36,7 +36,7 @@ class Home:
 
     @asynccontextmanager
     async def run(self, *, restores: bool = True) -> AsyncIterator[tuple[ClusterManager, SessionRestore]]:
-        """Start the program without a window, and stop it as closing the window does."""
+        """Run the application without a window, then shut it down as if the window had been closed."""
         program = make_cluster_manager(self.folder, self.secrets)
         session = SessionRestore(program, self.file)
         running = asyncio.create_task(session.run(self.messages.append, restores=restores))

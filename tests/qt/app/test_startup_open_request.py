@@ -25,7 +25,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture
 async def program(program: ClusterManager) -> ClusterManager:
-    """Give a program with two saved clusters, without gateways. It has the password of one."""
+    """Return a `ClusterManager` with two saved clusters that have no gateways. One has a stored password."""
     saved_clusters = program.saved_clusters
     saved_clusters.save(SavedCluster(id="a", name="a", addresses=("http://127.0.0.1:9",), username="ops"))
     saved_clusters.save(SavedCluster(id="b", name="b", addresses=("http://127.0.0.1:10",), username="ops"))

@@ -31,7 +31,7 @@ pytestmark = pytest.mark.slow
 
 
 def cluster(name: str, port: int) -> ClusterConfig:
-    """A cluster without a gateway. It is monitored and recorded anyway."""
+    """Return the config of a cluster without a gateway. It is monitored and recorded anyway."""
     return ClusterConfig(name, (parse_address(f"http://127.0.0.1:{port}"),), Credentials("ops", "pw"))
 
 

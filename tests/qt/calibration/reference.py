@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 
 class Entry(NamedTuple):
-    """A message of a node. The types `opened`, `closed`, `metrics off` and `metrics on` are about its connection."""
+    """A message from a node, or a connection event (`opened`, `closed`, `metrics off` or `metrics on`)."""
 
     at_s: float
     node: str
@@ -16,7 +16,7 @@ class Entry(NamedTuple):
 
 
 class Value(NamedTuple):
-    """A number, from its message until it no longer holds."""
+    """A value that is valid from its message's time, `at_s`, to `until_s`."""
 
     at_s: float
     value: float
@@ -27,7 +27,7 @@ Log = Sequence[Entry]
 
 
 def value_at(values: Sequence[Value], at_s: float) -> float | None:
-    """Return the value of the last message at or before a time, if it still holds."""
+    """Return the value of the last message at or before a time, if it is still valid."""
     last = max((value for value in values if value.at_s <= at_s), default=None)
     return last.value if last and at_s < last.until_s else None
 
@@ -56,7 +56,7 @@ def metric(log: Log, node: str, name: str) -> list[Value]:
 
 
 def _runs(totals: Sequence[Value]) -> list[list[Value]]:
-    """Split a counter at its gaps and resets. Each total ends with the next one."""
+    """Split a counter at its gaps and resets. Each total is valid until the next."""
     runs: list[list[Value]] = []
     for total in totals:
         if not runs:
@@ -72,7 +72,7 @@ def _runs(totals: Sequence[Value]) -> list[list[Value]]:
 
 
 def _rate_at(run: Sequence[Value], at_s: float) -> float:
-    """Return the growth per second in the 5 s before a time. Each interval adds its share."""
+    """Return the per-second rate over the 5 s before `at_s`, weighting each interval by its overlap."""
     first, last = (bisect_left(run, edge_s, key=lambda total: total.at_s) for edge_s in (at_s - 5, at_s))
     growth = 0.0
     for old, new in pairwise(run[max(0, first - 1) : last + 1]):
@@ -83,7 +83,7 @@ def _rate_at(run: Sequence[Value], at_s: float) -> float:
 
 
 def rate(log: Log, node: str, name: str) -> list[Value]:
-    """Return the rate at each message of a counter. In its first seconds, it has one only before a pause."""
+    """Return a counter's rate at each message. In the first seconds, only messages followed by a pause have a rate."""
     rates = []
     for run in _runs(metric(log, node, name)):
         for old, new in pairwise(run):
@@ -94,7 +94,7 @@ def rate(log: Log, node: str, name: str) -> list[Value]:
 
 
 def quiet_rate(log: Log, node: str, name: str) -> list[Value]:
-    """Return the rate while a message of a counter is overdue: that of the next message, or else 0."""
+    """Return a counter's rate while a message is overdue: the rate at the next message, or 0 if there is none."""
     rates = []
     for run in _runs(metric(log, node, name)):
         previous_s = float("-inf")
@@ -107,7 +107,10 @@ def quiet_rate(log: Log, node: str, name: str) -> list[Value]:
 
 
 def mean_latency(log: Log) -> list[Value]:
-    """Return the mean of the calls between two messages. The first two pairs of a node only prove its totals."""
+    """Return the mean latency of the calls between consecutive messages.
+
+    A node's first two message pairs only serve to confirm its totals.
+    """
     means = []
     for node in {entry.node for entry in log}:
         entries = [

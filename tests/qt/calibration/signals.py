@@ -16,12 +16,13 @@ _AWAY_S: Final = 25
 
 @dataclass(frozen=True)
 class Plan:
-    """What the servers send. Times are in seconds from the start.
+    """The signals that the servers send. Times are in seconds from the start.
 
-    levels:  one for each 40 s: the gauge `queue`, the rate of the counter `requests`, and the latency. 0 is a pause
-    others:  the number of constant metrics that are sent before these two
-    crash_s: when the leader node1 dies. node2 takes over, and node1 returns after 25 s
-    off_s:   when the custom metrics are turned off, for 25 s
+    Attributes:
+        levels: The `queue` gauge, `requests` counter rate and latency for each 40 s period. 0 is a pause.
+        others: Number of constant metrics sent before `queue` and `requests`.
+        crash_s: When the leader, node1, crashes. node2 takes over, and node1 returns after 25 s.
+        off_s: When custom metrics are turned off for 25 s.
     """
 
     period_s: int
@@ -46,7 +47,7 @@ PLANS: Final = st.builds(
 
 
 def entries(plan: Plan) -> list[Entry]:
-    """Return all that happens, oldest first. The nodes report at different times."""
+    """Return all entries for the plan, oldest first. The nodes report at different times."""
     return sorted((entry for node in NODES for entry in _Server(plan, node).run()), key=lambda entry: entry.at_s)
 
 

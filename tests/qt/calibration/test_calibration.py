@@ -39,13 +39,13 @@ _FACTORS: Final = {"µs": 1e-3, "s": 1e3}
 
 
 def number(text: str) -> float | None:
-    """Read a number as a person does; a latency in milliseconds. A dash is None."""
+    """Parse a displayed number, converting latencies to milliseconds. Return None for a dash."""
     match = re.match(r"\+?([\d.]+)(µs|s)?", "".join(text.split()))
     return float(match[1]) * _FACTORS.get(match[2], 1) if match else None
 
 
 def shown_as(value: float | None, graph: str = "") -> object:
-    """Return what equals a value with three digits, or two below 1; for the gauge, with all its digits."""
+    """Return a matcher for `value` at display precision: three digits, two below 1, or full precision for gauges."""
     return pytest.approx(value) if value is None or "gauge" in graph else pytest.approx(value, rel=0.005, abs=0.005)
 
 
@@ -63,7 +63,7 @@ def true_value(log: Log, graph: str, name: str, at_s: float) -> float | None:
 
 
 def deliver(fake: FakeCluster, log: Log, until_s: int) -> None:
-    """Let the monitor receive the entries up to a whole second, with a tick per second."""
+    """Feed the monitor the entries up to `until_s`, with one tick per second."""
     ticks = [Entry(second, "", "tick") for second in range(until_s + 1)]
     due_entries = [entry for entry in (*log, *ticks) if fake.now_s - START_S < entry.at_s <= until_s]
     for at_s, node, entry_type, data in sorted(due_entries, key=lambda entry: entry.at_s):

@@ -48,8 +48,8 @@ class Server:
     Attributes:
         clock: Returns the timestamp for a true time.
         period_s: How often the requests are sent.
-        stalls_s: What is sent in these times arrives together at their end.
-        interruption: "restart" or "reconnect" for what happens in `AWAY_S`; "" for nothing.
+        stalls_s: Intervals whose messages are held back and delivered together at the end.
+        interruption: The event during `AWAY_S`: "restart", "reconnect", or "" for none.
     """
 
     clock: Callable[[float], str] = exact
@@ -58,7 +58,7 @@ class Server:
     interruption: str = ""
 
     def messages(self, at_s: float) -> Iterator[dict[str, Any]]:
-        """Yield what the node sends at a true time, without the timestamps."""
+        """Yield the messages that the node sends at the true time `at_s`, without timestamps."""
         started_s = AWAY_S[1] if self.interruption == "restart" and at_s >= AWAY_S[1] else 0
         is_new = at_s == 0 or (bool(self.interruption) and at_s == AWAY_S[1])
         if at_s % 5 == 0:

@@ -72,11 +72,11 @@ class CommandsDriver:
         return lambda: self.done.append(name)
 
     def title(self, situation: ActionContext) -> str:
-        """Return another title in a replay."""
+        """Override the action's title during replay."""
         return "&Play" if situation == REPLAY else ""
 
     def switch(self) -> None:
-        """Turn it on, or off."""
+        """Toggle `is_on`."""
         self.is_on = not self.is_on
 
 
@@ -88,7 +88,7 @@ def driver(qapp: QApplication, qtbot: QtBot) -> CommandsDriver:
 
 
 def press(driver: CommandsDriver, control: QWidget, key: Qt.Key) -> list[str]:
-    """Check which action runs if this key is pressed in this control."""
+    """Press a key in `control` and return the actions that ran."""
     control.setFocus()
     driver.done.clear()
     QTest.keyClick(control, key)

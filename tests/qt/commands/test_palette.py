@@ -16,7 +16,7 @@ NAMES = ["Hold", "Reconnect now", "Save a recording…", *(f"node{number}" for n
 
 
 class PaletteDriver:
-    """A window with a palette, and what it ran, with the widget that had the focus then."""
+    """A window with a palette. Records each entry that runs and the widget that had focus at the time."""
 
     def __init__(self) -> None:
         self.ran: list[tuple[str, QWidget | None]] = []
@@ -58,7 +58,7 @@ class PaletteDriver:
         return str(self.palette.list.currentIndex().data())
 
     def press(self, *keys: Qt.Key) -> None:
-        """Press these, one after the other."""
+        """Press the keys in order."""
         for key in keys:
             QTest.keyClick(self.palette.field, key)
 

@@ -21,7 +21,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture
 async def stage(qapp: QApplication) -> AsyncIterator[Stage]:
-    """Give a window with the demo."""
+    """Yield a window that shows the demo."""
     async with staged(qapp, STATES["demo"], DARK) as demo_stage:
         yield demo_stage
 

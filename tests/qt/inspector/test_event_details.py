@@ -33,7 +33,7 @@ def tasks() -> Tasks:
 
 @pytest.fixture
 async def page(recorded: FakeCluster, tasks: Tasks) -> AsyncIterator[EventDetails]:
-    """Return the page of a cluster that is recorded."""
+    """Yield the event details page for a recorded cluster."""
     details = EventDetails(view_of(recorded), tasks)
     details.resize(440, 900)
     details.show()

@@ -32,7 +32,7 @@ Explain = Callable[[FakeCluster], IncidentDetails]
 
 @pytest.fixture
 async def explain(window: MainWindow) -> Explain:
-    """Give a function that shows a cluster in a window, and returns the page that *Why?* opens."""
+    """Return a function that shows a cluster in a window, and returns the page that *Why?* opens."""
 
     def open_page(fake: FakeCluster) -> IncidentDetails:
         show(window.view, fake.monitor)
@@ -44,7 +44,7 @@ async def explain(window: MainWindow) -> Explain:
 
 @pytest.fixture
 def cluster() -> FakeGoCluster:
-    """Return three real gateways, one node of which has stopped."""
+    """Return a cluster of three fake Go gateways in which node-2 has stopped."""
     go_cluster = FakeGoCluster()
     go_cluster.open()
     go_cluster.run(20)

@@ -34,7 +34,7 @@ def page_of(qtbot: QtBot, fake: FakeCluster, node: str) -> NodeDetails:
 
 
 def row(page: NodeDetails, name: str, count: int = 2) -> list[str]:
-    """Return the cells after the last one with this text."""
+    """Return the `count` cells that follow the last cell whose text is `name`."""
     cells = [line.strip().replace("\N{NO-BREAK SPACE}", " ") for line in page.text.plain_text.splitlines()]
     place = len(cells) - 1 - cells[::-1].index(name)
     return cells[place + 1 : place + 1 + count]

@@ -8,12 +8,12 @@ from tests.support.fakes import FakeCluster, show
 
 @pytest.fixture
 def fake(recorded: FakeCluster) -> FakeCluster:
-    """Give a recorded cluster that has had an election."""
+    """Return a recorded cluster that has had an election."""
     return recorded
 
 
 @pytest.fixture
 async def window(fake: FakeCluster, window: MainWindow) -> MainWindow:
-    """Give a window that watches it."""
+    """Return a window that monitors the recorded cluster."""
     show(window.view, fake.monitor)
     return window

@@ -28,13 +28,13 @@ THEME, DAYS = ("window", "theme"), ("recording", "keep_days")
 
 @pytest.fixture
 def live(tmp_path: Path) -> LiveSettings:
-    """Give the default settings."""
+    """Provide the default settings."""
     return LiveSettings(SettingsFile(tmp_path / "config"))
 
 
 @pytest.fixture
 def dialog(qapp: QApplication, live: LiveSettings) -> SettingsDialog:
-    """Give the dialog, open."""
+    """Provide an open settings dialog."""
     dialog = SettingsDialog(live)
     dialog.show()
     return dialog
@@ -147,7 +147,7 @@ def test_the_wheel_scrolls_the_page_and_changes_nothing(dialog: SettingsDialog, 
 
 
 def made(path: str, changes: list[Any]) -> tuple[Setting, Any]:
-    """Make the control of one of the alerts' settings."""
+    """Return an alert setting and a control that appends its edits to `changes`."""
     (section,) = sections_of(_Alerts)
     setting = next(setting for setting in section.settings if setting.path[-1] == path)
     control = control_for(setting, changes.append, {"prod": "Production", "dev": "Dev"})

@@ -1,4 +1,4 @@
-"""The contrast of two colours, as WCAG defines it."""
+"""WCAG colour contrast calculation."""
 
 from PySide6.QtGui import QColor
 

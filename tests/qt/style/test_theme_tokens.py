@@ -19,7 +19,7 @@ NAMED: Final = re.compile(
 
 
 def hard_coded(source: str) -> list[str]:
-    """Return the lines that name a colour or a font size."""
+    """Return the lines that hard-code a colour or a font size."""
     return [f"{number}: {line.strip()}" for number, line in enumerate(source.splitlines(), 1) if NAMED.search(line)]
 
 

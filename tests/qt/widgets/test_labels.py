@@ -1,4 +1,4 @@
-"""Labels that change every second are updated without a new layout of the window."""
+"""Labels that change every second do not trigger a window relayout."""
 
 import pytest
 from PySide6.QtCore import QEvent, QObject

@@ -1,4 +1,4 @@
-"""Fixtures for the tests of the main window."""
+"""Fixtures for the main window tests."""
 
 import pytest
 
@@ -9,7 +9,7 @@ from tests.support.waiting import until
 
 @pytest.fixture
 async def watching(window: MainWindow, live: FakeCluster) -> MainWindow:
-    """Give a window that watches a cluster that is well."""
+    """Provide a window that monitors a healthy cluster."""
     show(window.view, live.monitor)
     await until(lambda: len(window.panels.nodes.cards) == 3)
     return window

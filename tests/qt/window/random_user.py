@@ -20,13 +20,13 @@ _WINDOW_KEYS: Final = ("Esc", "Tab", "Return", "Ctrl+G", "Ctrl+Shift+G", "Ctrl+P
 _FILTERS: Final = ("", "", "leader", "node:node1", "-snapshot", "(", "since:9999-12-31")
 _SIZES: Final = ((640, 480), (1024, 700), (1280, 800), (1366, 700), (1920, 1050))
 _REPEATS: Final = (1, 1, 1, 2, 5, 130)
-"""How often a key or a notch of the wheel is repeated. A key that is held repeats 130 times in four seconds."""
+"""Repeat counts for key presses and wheel steps. A held key repeats 130 times in four seconds."""
 
 
 class RandomUser:
-    """Acts on the main window and its menus. Dialogs are only opened and closed, so that no file is written.
+    """A simulated user of the main window and its menus. Dialogs are only opened and closed, to avoid writing files.
 
-    Each step is appended to the file `steps` before it is taken, so that it is known even after a crash.
+    Each step is logged to the `steps` file before it runs, so that the log is complete even after a crash.
     """
 
     def __init__(self, window: MainWindow, seed: int, steps: Path) -> None:
@@ -36,13 +36,13 @@ class RandomUser:
         self.note(f"seed {seed}")
 
     def note(self, step: str) -> None:
-        """Write a step down. pytest prints all steps after a failure."""
+        """Log a step. pytest prints all steps after a failure."""
         print(step)
         with self._steps.open("a", encoding="utf-8") as file:
             print(step, file=file)
 
     async def act(self) -> None:
-        """Do one thing, without waiting for its result, and then leave any menu or dialog."""
+        """Perform a random action without waiting for its result, then close any menu or dialog."""
         weights = {
             self._click: 10,
             self._double_click: 2,
@@ -75,7 +75,7 @@ class RandomUser:
         return QApplication.activePopupWidget() or next((cover for cover in covers if cover.isVisible()), None)
 
     def _point_at(self, verb: str, *candidates: QWidget) -> QPoint:
-        """Move the pointer into one of these widgets that is visible, and return its place in the window."""
+        """Move the pointer into a random visible candidate and return the position in window coordinates."""
         visible = [widget for widget in candidates if not widget.visibleRegion().isEmpty()]
         widget = self._random.choice(visible or [self._window])
         area = widget.visibleRegion().boundingRect()

@@ -1,4 +1,4 @@
-"""The page with all open clusters."""
+"""Tests for the page that lists all open clusters."""
 
 from pathlib import Path
 

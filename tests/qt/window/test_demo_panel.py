@@ -19,7 +19,7 @@ def is_on(button: FaultButton) -> bool:
 
 @pytest.fixture
 async def panel(view: ViewContext, live: FakeCluster, demo: FakeDemo) -> AsyncIterator[DemoPanel]:
-    """Give the faults of a cluster that is live."""
+    """Yield the demo panel for a live cluster."""
     tasks = strict_tasks()
     demo_panel = DemoPanel(view, tasks)
     show(view, live.monitor, demo)

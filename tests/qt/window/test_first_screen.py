@@ -40,7 +40,7 @@ def settle(window: MainWindow) -> None:
 
 
 def flaws(part: QWidget) -> Iterator[str]:
-    """Yield the texts that are cut or covered. Captions may end with an ellipsis."""
+    """Yield clipped or overlapping text. Captions may be elided."""
     for button in part.findChildren(QAbstractButton):
         if button.isVisible() and button.text() and button.width() < button.minimumSizeHint().width():
             yield f"cut: {button.text()}"

@@ -26,7 +26,7 @@ from tests.support.waiting import until
 
 @pytest.fixture
 async def window(hidden_window: MainWindow) -> AsyncIterator[MainWindow]:
-    """Give a window. The recording of its live cluster is closed at the end."""
+    """Yield a window, and close its live cluster's recording on teardown."""
     hidden_window.resize(1440, 900)
     hidden_window.show()
     yield hidden_window
@@ -51,7 +51,7 @@ async def heal(cluster: FakeDemoCluster, seconds: int = 70) -> None:
 
 
 def close_title(window: MainWindow) -> str:
-    """Return the menu entry of Ctrl+W."""
+    """Return the title of the Ctrl+W menu entry."""
     (action,) = (action for action in window.findChildren(QAction) if action.text().startswith("C&lose"))
     return action.text().replace("&", "")
 
@@ -64,7 +64,7 @@ async def visit(window: MainWindow, incident: Incident) -> None:
 
 @pytest.fixture
 async def healed_cluster(window: MainWindow, tmp_path: Path) -> FakeDemoCluster:
-    """Show a partition that is over. The request has its first version, as an alert does."""
+    """Show a healed partition. Like an alert, the request refers to the incident's first version."""
     cluster, incident = await cut_off(tmp_path / "demo.journal")
     await heal(cluster)
     await wait_until_written(cluster.fake)

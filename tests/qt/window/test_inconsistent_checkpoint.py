@@ -1,4 +1,4 @@
-"""The window shows any checkpoint that is accepted, even before an observation follows it."""
+"""The window can display any accepted checkpoint, even before the next observation arrives."""
 
 import pytest
 

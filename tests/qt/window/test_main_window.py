@@ -50,7 +50,7 @@ def open_dialog(window: MainWindow) -> ConnectDialog | None:
 
 
 def report_saved_clusters(host: FakeHost) -> None:
-    """Do what the watcher of their file does."""
+    """Simulate the file watcher reporting a change to the saved clusters."""
     host.settings.saved_clusters_changed.emit()
 
 

@@ -30,14 +30,14 @@ pytestmark = pytest.mark.slow
 
 
 def load_every_module() -> None:
-    """Import every module of the window, so that the subclasses of a widget are complete."""
+    """Import every GUI module so that all widget subclasses are registered."""
     for module in pkgutil.walk_packages(qt.__path__, f"{qt.__name__}."):
         with suppress(ModuleNotFoundError):  # of what only another system has
             importlib.import_module(module.name)
 
 
 def kinds_of(base: type[QWidget]) -> Iterator[type[QWidget]]:
-    """All classes below it that are made: not those of which there are further kinds."""
+    """Yield the leaf subclasses of `base`, which are the classes that get instantiated."""
     for kind in base.__subclasses__():
         yield from kinds_of(kind) if kind.__subclasses__() else [kind]
 

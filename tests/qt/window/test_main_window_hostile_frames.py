@@ -24,7 +24,7 @@ ODD: Final[tuple[Any, ...]] = (
 
 
 def spoiled(message: Any, rng: random.Random) -> Any:
-    """The same with something odd here and there."""
+    """Return a randomly corrupted copy of the message."""
     if rng.random() < 0.1:
         return rng.choice(ODD)
     match message:

@@ -19,7 +19,7 @@ NODES = [f"{PICTURE}{number}" for number in (1, 2, 3)]
 
 
 def report_all(fake: FakeCluster) -> None:
-    """Let a gateway use the name wherever it can: for nodes, types of messages and metrics."""
+    """Send the hostile name everywhere a gateway can: as a node name, message type and metric name."""
     gateway = "127.0.0.1:8080"
     for phase in (Phase.SYNCING, Phase.LIVE):
         fake.phase(gateway, phase)
@@ -33,7 +33,7 @@ def report_all(fake: FakeCluster) -> None:
 
 
 def as_markup(window: QWidget) -> Iterator[str]:
-    """Each text in which Qt would find the picture."""
+    """Yield every string that Qt could render as rich text."""
     for widget in window.findChildren(QWidget):
         yield widget.toolTip()
         if isinstance(widget, QLabel) and widget.textFormat() is not Qt.TextFormat.PlainText:

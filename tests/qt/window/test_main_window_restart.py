@@ -43,7 +43,7 @@ async def test_window_is_restored_after_any_steps(
 
 
 def look_of(window: MainWindow) -> tuple[bool, QSize, list[str], int]:
-    """Return whether it fills the screen, its size, the graphs, and their range."""
+    """Return the window's full-screen state, size, visible graphs and time range."""
     QApplication.processEvents()
     charts = window.panels.charts
     graphs = charts.selection.shown(0)

@@ -32,7 +32,7 @@ ACTIONS_PER_ROUND: Final = 25
 
 
 async def appearance(window: MainWindow) -> dict[str, object]:
-    """Return what the window shows, once it has loaded it."""
+    """Wait for the window to load and return its visible state."""
     panels = window.panels
     charts = window.panels.charts
     timeline = window.panels.timeline
@@ -60,7 +60,7 @@ async def appearance(window: MainWindow) -> dict[str, object]:
 
 
 def copy_choices(touched: MainWindow, fresh: MainWindow) -> None:
-    """Repeat what the user chose to keep. The graphs are in the settings, which both windows share."""
+    """Copy the user's persistent choices to `fresh`. The graph selection is already shared through the settings."""
     fresh.resize(touched.size())
     if length_s := touched.panels.charts.range.chosen_length_s:
         fresh.panels.charts.range.follow(length_s)

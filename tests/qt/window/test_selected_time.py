@@ -35,7 +35,7 @@ from tests.support.waiting import until
 
 
 async def watch(window: MainWindow, fake: FakeCluster) -> None:
-    """Show a minute from 22:13:20, in which every value tells its second."""
+    """Show one minute of data from 22:13:20, in which each value encodes the second it was reported."""
     for node in NODES:
         fake.phase(node, Phase.LIVE)
     for second in range(1, 61):
@@ -61,7 +61,7 @@ async def minute(window: MainWindow, tmp_path: Path) -> AsyncIterator[FakeCluste
 
 
 def seen(window: MainWindow) -> tuple[str, str, str]:
-    """Return the headline, and the state and the commit index on the card of node1."""
+    """Return the headline, and the state and commit index from node1's card."""
     card = window.panels.nodes.cards["node1"].card
     commit = next((value.text for value in card.values if value.label == "Commit" and value.text.isdigit()), "")
     return window.panels.header.headline.text, card.state, commit
@@ -217,7 +217,7 @@ async def test_expanded_flood_has_each_of_its_rows(window: MainWindow, minute: F
 
 @pytest.mark.slow
 async def test_cards_have_the_reports_that_arrived_together(window: MainWindow, minute: FakeCluster) -> None:
-    """A click snaps to a sample, and so lands before the tick that would bring the other nodes' figures."""
+    """A click snaps to a sample, so it lands before the tick that would apply the other nodes' values."""
     at_ns = minute.monitor.now_ns()
     advance_cluster(minute, 2)
     window.panels.charts.pin_at(at_ns)

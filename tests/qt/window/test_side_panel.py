@@ -15,7 +15,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture
 async def window(host: FakeHost, live: FakeCluster, hidden_window: MainWindow) -> MainWindow:
-    """Give a window that shows a live demo."""
+    """Provide a window that shows a live demo."""
     cluster = host.open(live)
     cluster.demo = FakeDemo()
     hidden_window.resize(1280, 800)

@@ -52,7 +52,7 @@ def send_as_the_guide(fake: FakeCluster, periods: int) -> None:
 
 @pytest.fixture
 async def two_days(window: MainWindow, tmp_path: Path) -> AsyncIterator[FakeCluster]:
-    """Show everything of a live cluster that had a spike yesterday."""
+    """Show the full history of a live cluster that had a spike yesterday."""
     yesterday = await start_recorded_cluster(tmp_path / "guide.journal")
     send_as_the_guide(yesterday, 14)
     await yesterday.monitor.close_recording()

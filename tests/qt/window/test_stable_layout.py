@@ -23,7 +23,7 @@ POINTS_14 = 14 * 96 / 72 / 13
 
 
 class PlainCluster:
-    """Five nodes that send only the guide's messages, with the latency as totals since the start."""
+    """Five nodes that send only the guide's messages and report latency as cumulative totals."""
 
     def __init__(self, watched: int = 5) -> None:
         self.fake = FakeCluster()
@@ -36,7 +36,7 @@ class PlainCluster:
             self.fake.phase(node, Phase.LIVE)
 
     def run(self, seconds: int, mean_ms: float = 3, silent: Collection[str] = (), error: str = "") -> None:
-        """Let time pass. The `silent` nodes send nothing, or only the `error`."""
+        """Advance the clock. The `silent` nodes send nothing except `error`, if given."""
         for _period in range(seconds // 5):
             self.count, self.sum_ms = self.count + self.writes_per_period, self.sum_ms + 100 * mean_ms + self.count % 7
             for node in self.watched:

@@ -20,7 +20,7 @@ def name(opened: OpenCluster, text: str) -> OpenCluster:
 
 @pytest.fixture
 async def window(host: FakeHost, live: FakeCluster, hidden_window: MainWindow) -> MainWindow:
-    """Give a window that shows the first of two open clusters: it is healthy, the other one is unknown."""
+    """Provide a window with two open clusters. The first is shown and healthy; the second's health is unknown."""
     host.saved_clusters.save(STAGING)
     name(host.open(live), "shop-prod")
     name(host.open(FakeCluster()), "shop-etcd")

@@ -33,7 +33,7 @@ def silent() -> FakeCluster:
 
 @pytest.fixture
 def polled_cluster() -> FakeGoCluster:
-    """Return a leader's gateway that lets no WebSocket through and was asked by REST for a while."""
+    """Return a cluster whose leader's gateway is unreachable by WebSocket and has been polled over REST for a while."""
     cluster = FakeGoCluster("node-3")
     cluster.polled = frozenset({"node-3"})
     fake = cluster.fake

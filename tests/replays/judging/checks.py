@@ -8,12 +8,12 @@ from tests.replays.judging.statements import Claim, History, Notification, Perio
 
 
 def is_wrong_cause(claim: Claim, true_causes: Collection[str], *, may_guess: bool = True) -> bool:
-    """With `may_guess`, a wrong cause is no mistake if it is only called probable."""
+    """Return whether the claimed cause is wrong. With `may_guess`, causes marked as probable are exempt."""
     return claim.cause not in true_causes and not (may_guess and claim.is_probable)
 
 
 def healthy_members_blamed(claim: Claim, suspects: Collection[str]) -> list[str]:
-    """Return the members of a claim that have no fault. “Probably” does not excuse that."""
+    """Return the blamed members that have no fault, even if the claim is only marked as probable."""
     return sorted(set(claim.nodes).difference(suspects))
 
 
@@ -25,11 +25,11 @@ def missed_length_s(
     may_join: bool = True,
     others: Collection[StatedOutage] = (),
 ) -> float | None:
-    """Return the length of the true outage if the stated range excludes it (0 if there was none), and otherwise None.
+    """Return the true outage duration (0 if there was no outage) if it is outside the stated range, otherwise None.
 
-    error_s:  the precision of the true outages
-    may_join: outages that follow each other closely may be stated as one, since a monitor cannot tell them apart
-    others:   a true outage may be within the range of one of these instead
+    error_s:  precision of the true outages
+    may_join: allow back-to-back outages to be reported as one, since a monitor cannot tell them apart
+    others:   other stated outages whose ranges may cover a true outage instead
     """
     near = [true for true in outages if true.since < stated.until and stated.since < true.until]
     lengths_s = [true.length_s for true in near]
@@ -43,27 +43,27 @@ def missed_length_s(
 
 
 def absent_outages(history: History, outages: Iterable[Period]) -> list[Period]:
-    """Return the true outages that no final incident has."""
+    """Return the true outages that are missing from the final incidents."""
     return [true for true in outages if not any(claim.overlaps(true) for claim in history.outages)]
 
 
 def is_alerted(notifications: Iterable[Notification], level: str) -> bool:
-    """Return whether the alert that was due is among them. Only `critical` demands its own level."""
+    """Return whether the expected alert was sent. Only `critical` requires an exact level match."""
     return any(level != "critical" or notification.level == level for notification in notifications)
 
 
 def overlapping_incidents(history: History) -> Iterator[str]:
-    """Yield the times of each two incidents of health that overlap."""
+    """Yield the time ranges of each pair of overlapping health incidents."""
     for first, second in combinations((incident for incident in history.incidents if incident.is_about_health), 2):
         if max(first.since, second.since) < min(first.until, second.until):
             yield f"{first.times} and {second.times}"
 
 
 def false_statements(row: Row, *, is_writes_false: bool, up: Collection[str], down: Collection[str]) -> Iterator[str]:
-    """Yield what is false about writes and members in one second.
+    """Yield a row's false statements about writes and members.
 
-    is_writes_false: the truth contradicts `row.writes`
-    up, down:        the members that certainly take part, and those that certainly do not
+    is_writes_false: whether the ground truth contradicts `row.writes`
+    up, down:        members known to be participating and not participating, respectively
     """
     if is_writes_false:
         yield "writes work" if row.writes == "working" else f"writes are {row.writes}"

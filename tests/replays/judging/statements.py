@@ -16,7 +16,7 @@ from helios_protocol.timestamps import NS
 
 @dataclass(frozen=True)
 class Period:
-    """`until` is `inf` if there is no end yet."""
+    """A time interval. `until` is `inf` while it is ongoing."""
 
     since: float
     until: float
@@ -28,11 +28,11 @@ class Period:
 
     @property
     def times(self) -> str:
-        """Both ends in words."""
+        """The formatted time range."""
         return f"from {self.since:z.0f} s" if self.until == math.inf else f"{self.since:z.0f} to {self.until:z.0f} s"
 
     def overlaps(self, other: "Period", slack_s: float = 0) -> bool:
-        """Return whether at most `slack_s` lie between the periods."""
+        """Return whether the periods overlap or are at most `slack_s` apart."""
         return self.since - slack_s <= other.until and other.since <= self.until + slack_s
 
 
@@ -47,7 +47,7 @@ class Claim:
 
 @dataclass(frozen=True)
 class FinalFault(Period):
-    """A fault of an incident. `node` is "" for the cluster."""
+    """A fault within an incident. `node` is "" for a cluster-wide fault."""
 
     cause: str
     node: str = ""
@@ -64,7 +64,7 @@ class FinalFault(Period):
 
 @dataclass(frozen=True)
 class StatedOutage(Period):
-    """An outage of an incident, which lies somewhere within the period."""
+    """An outage reported in an incident. It occurred somewhere within this period."""
 
     shortest_s: float
     longest_s: float
@@ -72,7 +72,7 @@ class StatedOutage(Period):
 
     @classmethod
     def of(cls, outage: Outage, zero_ns: int) -> "StatedOutage":
-        """Convert an outage of the product. The times count from `zero_ns`."""
+        """Convert an `Outage`, making its times relative to `zero_ns`."""
         until = math.inf if outage.ended_ns is None else (outage.ended_ns - zero_ns) / NS
         longest_s = math.inf if outage.longest_ns is None else outage.longest_ns / NS
         return cls(
@@ -86,7 +86,7 @@ class StatedOutage(Period):
 
 @dataclass(frozen=True)
 class StatedIncident:
-    """An incident at one time. `key` stays the same while the rest changes."""
+    """A snapshot of an incident. `key` is stable across updates."""
 
     key: object
     claim: Claim
@@ -99,10 +99,10 @@ class StatedIncident:
 
 @dataclass(frozen=True)
 class Row:
-    """What a monitor said in one second.
+    """A monitor's statements for one second.
 
-    members:   the reachability of each
-    incidents: those that changed since the last row, then those that are open
+    members:   each member's reachability
+    incidents: incidents that changed since the previous row, followed by the open incidents
     """
 
     at: float
@@ -116,7 +116,7 @@ class Row:
 
     @property
     def claims(self) -> list[Claim]:
-        """The causes of its findings and incidents."""
+        """The causes claimed by the row's findings and incidents."""
         return [*self.findings, *(claim for incident in self.incidents for claim in (incident.claim, *incident.faults))]
 
 
@@ -132,7 +132,7 @@ class FinalIncident(Period):
 
 @dataclass(frozen=True)
 class Notification:
-    """News about the alert with this key. `level` is `warning`, `critical` or `resolved`."""
+    """A notification for the alert identified by `key`. `level` is `warning`, `critical` or `resolved`."""
 
     at: float
     level: str
@@ -142,13 +142,13 @@ class Notification:
 
     @property
     def is_about_cluster(self) -> bool:
-        """False if it only says that the monitor gets no data."""
+        """False if the notification only reports that the monitor is receiving no data."""
         return self.key[0] == "incident"
 
 
 @dataclass(frozen=True)
 class History:
-    """All are in order of time. `verdicts` has a line for each change of what the monitor said about the present."""
+    """A monitor's output in chronological order. `verdicts` has one line per change in the reported health."""
 
     incidents: tuple[FinalIncident, ...] = ()
     notifications: tuple[Notification, ...] = ()
@@ -165,16 +165,16 @@ class History:
         return [outage for incident in self.incidents for outage in incident.outages]
 
     def sent(self, since: float = -math.inf, until: float = math.inf) -> list[Notification]:
-        """Return the bad news of a period."""
+        """Return the notifications sent in a period, excluding resolutions."""
         return [alert for alert in self.notifications if alert.level != "resolved" and since <= alert.at <= until]
 
     def active(self, at: float) -> list[Notification]:
-        """Return the last notification of each alert that is not resolved at that time."""
+        """Return the latest notification for each alert that is unresolved at time `at`."""
         last = {alert.key: alert for alert in self.notifications if alert.at <= at}
         return [alert for alert in last.values() if alert.level != "resolved"]
 
     def text(self, truth: Sequence[str]) -> str:
-        """Return the history for a reviewer, below the lines of the truth."""
+        """Format the ground truth followed by the history, for manual review."""
         alerts = [f"{alert.at:z.0f} s, {alert.level}: {alert.text}" for alert in self.notifications]
         parts = {"Truth": truth, "Incidents": list(self._incident_lines()), "Alerts": alerts, "Verdicts": self.verdicts}
         return "\n".join("\n  ".join([title, *(lines or ["none"])]) + "\n" for title, lines in parts.items())
@@ -186,7 +186,7 @@ class History:
 
 
 def _verdict(health: ClusterHealth) -> str:
-    """Return level, writes and leader, each member that is not reachable with its reason, and the causes."""
+    """Summarize the level, write status, leader, members that are not reachable (with reasons), and causes."""
     members = [
         f"{member.reachability.value}: {member.reason.text.rstrip('.') if member.reason else node}"
         for node, member in health.members.items()
@@ -198,7 +198,7 @@ def _verdict(health: ClusterHealth) -> str:
 
 
 class Collector:
-    """Follows a fold, and checks the alerts as a recorder does. Its times count from `zero_ns`."""
+    """Collector of reducer output that evaluates alerts like a recorder. Times are relative to `zero_ns`."""
 
     def __init__(self, zero_ns: int) -> None:
         self._zero_ns = zero_ns
@@ -221,7 +221,7 @@ class Collector:
             self._verdicts.append((at, verdict))
 
     def history(self) -> History:
-        """Return all that was collected."""
+        """Return the collected history."""
         incidents = (self._read(incident.record(), incident.sentence) for incident in self._incidents.values())
         verdicts = (f"{at:z.0f} s, {verdict}" for at, verdict in self._verdicts)
         return History(tuple(incidents), tuple(self._notifications), tuple(verdicts))

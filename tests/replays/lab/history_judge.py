@@ -11,11 +11,11 @@ from tests.tools.lab.declaration import Expected
 
 _LOST: Final = frozenset({"stopped", "crash_loop", "unreachable", "partitioned"})
 _CRITICAL_S: Final = 2.5
-"""If no write succeeds for this time, a critical alert is not false."""
+"""Time without a successful write after which a critical alert is justified."""
 
 
 def judge_history(truth: Truth, expected: Expected, history: History, slowdown: int = 1) -> list[str]:
-    """Return the mistakes, in words."""
+    """Return a description of each mistake."""
     return [
         *_wrong_faults(truth, expected, history),
         *_wrong_outages(truth, history, slowdown),
@@ -25,7 +25,7 @@ def judge_history(truth: Truth, expected: Expected, history: History, slowdown: 
 
 
 def truth_lines(truth: Truth) -> list[str]:
-    """Return the truth for a reviewer."""
+    """Format the ground truth for manual review."""
     lines = [(mark.at, mark.text) for mark in truth.marks]
     lines += [(pause.since, f"no write succeeds for {pause.length_s:.1f} s") for pause in _outages(truth, 1)]
     return [
@@ -34,7 +34,7 @@ def truth_lines(truth: Truth) -> list[str]:
 
 
 def _outages(truth: Truth, shortest_s: float) -> list[Period]:
-    """A pause of a rare probe is an outage only if a write has failed in it."""
+    """Return the true outages. With an infrequent probe, a gap counts only if a write failed during it."""
     pauses = [Period(since, min(until, truth.end)) for since, until in gaps(truth)]
     return [
         pause

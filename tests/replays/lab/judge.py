@@ -1,7 +1,7 @@
 """Compare a monitor's statements with the ground truth.
 
 A statement is false if the truth contradicts it throughout the last `WINDOW_S`, and no mark is younger than `GRACE_S`.
-Times are seconds since the fault began. For a monitor that polls less often, all limits are that many times as long.
+Times are seconds since the fault began. For a monitor that polls less often, all limits scale proportionally.
 """
 
 import math
@@ -26,13 +26,13 @@ _TAKES_NO_PART: Final = frozenset({"stopped", "frozen", "partitioned"})
 
 @dataclass
 class Score:
-    """How one monitor did. Its times are None if it never got there.
+    """One monitor's score. A time is None if the monitor never reached that conclusion.
 
-    withdrawn_s, stopped_s: from the last successful write before the first outage of `outage_s`
-    verdict_s, named_s:     until it said something about writes; until the right members and cause, which was `cause`.
-                            From the fault, or for the late monitor from its start
-    false:                  the seconds of each false statement
-    wrong, slow:            other mistakes; missed targets
+    withdrawn_s, stopped_s: measured from the last successful write before the first outage, which lasted `outage_s`
+    verdict_s, named_s:     time to report a write status, and to identify the correct members and cause (`cause`).
+                            Measured from the fault or, for the late monitor, from its start
+    false:                  duration of each false statement, in seconds
+    wrong, slow:            other mistakes and missed targets, respectively
     """
 
     slowdown: int = 1
@@ -52,12 +52,12 @@ class Score:
 
     @property
     def mistakes(self) -> list[str]:
-        """All that is false or wrong, in words."""
+        """Descriptions of all false statements and other mistakes."""
         return [*(f"{text} ({seconds} s)" for text, seconds in self.false.items()), *self.wrong]
 
 
 def judge(truth: Truth, expected: Expected, rows: Sequence[Row], *, is_late: bool = False, slowdown: int = 1) -> Score:
-    """Judge the rows of one monitor. A late one may have none, if it could not connect."""
+    """Score one monitor's rows. A late monitor may have no rows if it could not connect."""
     score = Score(slowdown)
     if not rows:
         score.wrong += [] if is_late else ["it said nothing"]
@@ -94,12 +94,12 @@ def _writes_before(truth: Truth, at: float, window_s: int) -> list[Write]:
 
 
 def _is_steady(writes: Sequence[Write], at: float, window_s: int) -> bool:
-    """Whether a write was fast in each second of the window."""
+    """Return whether every second of the window had a fast write."""
     return {int(at - write.began) for write in writes if write.is_fast} >= set(range(window_s))
 
 
 def false_statements(truth: Truth, expected: Expected, row: Row, started: float, window_s: int) -> Iterator[str]:
-    """Yield what is false in a row of a monitor that has been running since `started`."""
+    """Yield the false statements in a row. `started` is the monitor's start time."""
     recent = _writes_before(truth, row.at, window_s)
     mark = _mark_at(truth, row.at)
     may_be_critical = expected.level == "critical" and mark.phase != "repair"
@@ -150,7 +150,10 @@ def _is_false_about_writes(
 
 
 def recent_leaders(truth: Truth, expected: Expected, at: float, window_s: int) -> set[str]:
-    """A leader that is cut off or paused does not log that it was replaced, so the next election ends its time."""
+    """Return the members that were leader within the window.
+
+    A partitioned or paused leader does not log that it was replaced, so its tenure ends at the next election.
+    """
     leaders = set()
     for leader in truth.leaders:
         ends = [] if leader.until is None else [leader.until]
@@ -165,7 +168,7 @@ def recent_leaders(truth: Truth, expected: Expected, at: float, window_s: int) -
 
 
 def wrong_claims(truth: Truth, expected: Expected, rows: Sequence[Row]) -> Iterator[str]:
-    """Yield the causes and members that are blamed, and are innocent."""
+    """Yield the wrongly blamed causes and members."""
     allowed_causes = {*expected.causes, *expected.alternatives, *expected.side_effects}
     members = {write.node for write in truth.writes} | {node for row in rows for node in row.members}
     for row in rows:
@@ -200,7 +203,10 @@ def _wrong_incidents(truth: Truth, expected: Expected, rows: Sequence[Row], grac
 
 
 def wrong_outage(truth: Truth, outage: StatedOutage, *, is_last: bool) -> Iterator[str]:
-    """Yield if its range misses the truth. One that lasts is judged by its last value, which is the largest."""
+    """Yield an error if the stated range excludes the true duration.
+
+    For an ongoing outage, only the last (and largest) value is checked.
+    """
     if truth.period_s is None or (outage.longest_s == math.inf and not is_last):
         return
     pauses = (Period(*gap) for gap in gaps(truth))
@@ -235,7 +241,7 @@ def _time_outage(score: Score, truth: Truth, rows: Sequence[Row]) -> None:
 
 
 def _right_causes(truth: Truth, expected: Expected, row: Row) -> set[str]:
-    """Return the right causes in a row; none unless they name all members that are to blame."""
+    """Return the row's correct causes, or an empty set if they do not cover all faulty members."""
     right = [claim for claim in row.claims if claim.cause in (*expected.causes, *expected.alternatives)]
     blamed_nodes = {node for mark in truth.marks for node in mark.blamed}
     return (
@@ -244,7 +250,7 @@ def _right_causes(truth: Truth, expected: Expected, row: Row) -> set[str]:
 
 
 def _was_outage_over(truth: Truth, at: float) -> bool:
-    """Whether the fault has stopped writes, but only before that time."""
+    """Return whether the fault caused an outage and all outages ended before `at`."""
     ends = [until for since, until in gaps(truth) if min(until, truth.end) - since > STOPPED_WITHIN_S]
     return bool(ends) and max(ends) < at
 

@@ -26,7 +26,7 @@ SUFFIX: Final = ".json.xz"
 
 
 class Run(msgspec.Struct, frozen=True):
-    """The truth, and the observations of the product and of the monitor that started during the fault."""
+    """A run's ground truth, with observations from the main monitor and the monitor started during the fault."""
 
     truth: Truth
     product: list[Observation]
@@ -34,14 +34,14 @@ class Run(msgspec.Struct, frozen=True):
 
 
 def read_run(path: Path) -> Run:
-    """Read the folder of a run, or what `keep` has written. Raises `ValueError` if the run is incomplete."""
+    """Load a run from its directory or a file written by `keep`. Raise `ValueError` if the run is incomplete."""
     if not path.is_dir():
         return msgspec.json.decode(lzma.decompress(path.read_bytes()), type=Run)
     return Run(read_truth(path), read_observations(path / "product.helios"), read_observations(path / "late.helios"))
 
 
 def read_observations(path: Path) -> list[Observation]:
-    """Return all that a recording contains; nothing if it is missing."""
+    """Return a recording's observations, or an empty list if the file is missing."""
     if not path.exists():
         return []
     with JournalReader(path) as reader:
@@ -49,7 +49,7 @@ def read_observations(path: Path) -> list[Observation]:
 
 
 def keep(run: Run) -> Path:
-    """Write a run to `RECORDINGS`, and return its file."""
+    """Save a run in `RECORDINGS` and return its path."""
     RECORDINGS.mkdir(exist_ok=True)
     path = RECORDINGS / f"{run.truth.fault}{SUFFIX}"
     path.write_bytes(lzma.compress(msgspec.json.encode(run), preset=6 | lzma.PRESET_EXTREME))
@@ -63,7 +63,7 @@ def replay_with_history(observations: Iterable[Observation], zero_ns: int) -> tu
 
 
 def replay(observations: Iterable[Observation], zero_ns: int, collector: Collector | None = None) -> list[Row]:
-    """Fold observations, and return what is said at each tick."""
+    """Apply the observations and return the monitor's statements at each tick."""
     state = ClusterState()
     incident_updates: list[Incident] = []
     rows = []

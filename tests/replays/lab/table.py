@@ -33,12 +33,12 @@ class Result:
 
     @property
     def mistakes(self) -> list[str]:
-        """All that is false or wrong."""
+        """All false statements and other mistakes."""
         return [*self.product.mistakes, *(f"late: {text}" for text in self.late.mistakes)]
 
 
 def result_of(run: Run, expected: Expected, slowdown: int = 1) -> Result:
-    """Fold and judge the observations of both monitors. Only the first has seen enough for a complete history."""
+    """Replay and score both monitors' observations. Only the first monitor has a complete history."""
     truth = run.truth
     rows, history = replay_with_history(run.product, truth.zero_ns)
     product = judge(truth, expected, rows, slowdown=slowdown)
@@ -55,7 +55,7 @@ def _time(seconds: float | None, *, applies: bool) -> str:
 
 
 def first_pending(truth: Truth) -> str:
-    """Return when Prometheus first had an alert that it did not have before the fault."""
+    """Return the time of the first Prometheus alert that was not already active before the fault."""
     old = {alert.name for alert in truth.alerts or () if alert.at < 0}
     times = [alert.at for alert in truth.alerts or () if alert.name not in old]
     return _time(min(times, default=None), applies=truth.alerts is not None)
@@ -111,7 +111,7 @@ def table(results: Sequence[Result]) -> Iterator[str]:
 
 
 def _changes(lines: Iterable[tuple[float, str]]) -> Iterator[tuple[float, str]]:
-    """Leave out the lines that differ from the one before only in numbers."""
+    """Skip lines that differ from the previous line only in numbers."""
     before = None
     for at, text in lines:
         template = re.sub(r"\b[\d.]+", "", text)
@@ -121,7 +121,7 @@ def _changes(lines: Iterable[tuple[float, str]]) -> Iterator[tuple[float, str]]:
 
 
 def probe_lines(truth: Truth) -> Iterator[tuple[float, str]]:
-    """Yield the most frequent result of each member's writes per two seconds, whenever that changes."""
+    """Yield each member's most common write result per two-second interval, whenever it changes."""
     results: defaultdict[float, defaultdict[str, Counter[str]]] = defaultdict(lambda: defaultdict(Counter))
     for write in truth.writes:
         results[write.began // 2 * 2][write.node][write.error or ("ok" if write.is_fast else "slow")] += 1
@@ -132,7 +132,7 @@ def probe_lines(truth: Truth) -> Iterator[tuple[float, str]]:
 
 
 def course(result: Result) -> Iterator[str]:
-    """Yield the truth, and what the monitors and Prometheus said, in order of time."""
+    """Yield the ground truth, monitor statements and Prometheus alerts in chronological order."""
     truth = result.truth
     lines = [(mark.at, "TRUTH", mark.text) for mark in truth.marks]
     lines += [(at, "probe", text) for at, text in probe_lines(truth)]

@@ -14,7 +14,7 @@ from tests.tools.lab.catalogue import FAULTS
 from tests.tools.lab.slowed import slowed
 
 RUNS: Final = sorted({*FAULTS, *(path.name.removesuffix(SUFFIX) for path in RECORDINGS.glob(f"*{SUFFIX}"))})
-"""One of each fault, and other runs of them that once showed a mistake."""
+"""One run per fault, plus additional runs kept as regression tests."""
 KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     # Only new clients cannot write, and the monitor keeps its connections.
     "certificates-expire": ["no final incident has the outage of 40.2 s"],
@@ -26,14 +26,14 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     "too-many-requests": ["no final incident has the outage of 25.0 s"],
     "too-many-requests-on-a-busy-machine": ["no final incident has the outage of 23.2 s"],
 }
-"""What the product still gets wrong. Delete an entry when it is repaired."""
+"""Known failures. Remove an entry once it is fixed."""
 SLOW_MISTAKES: Final = {
     # Its polls mostly find one write in flight per member, as they can in a healthy cluster.
     "packet-loss": ["member and cause are not named", "no final incident has the fault"],
     # The member applies a few writes whose clients have given up, and no poll sees the stall before these.
     "too-many-requests-on-a-busy-machine": ["an outage of 23.2 s is called 0.0 to 12.3 s", "no alert"],
 }
-"""What a monitor is known to get wrong instead, if it polls half as often."""
+"""Known failures that apply instead at half the polling rate."""
 
 
 @pytest.mark.parametrize("name", slow_except(RUNS, "power-off-leader", "split-two-three", "disk-hangs-leader"))

@@ -14,7 +14,7 @@ from msgspec import Struct
 
 
 class Write(Struct, frozen=True, array_like=True):
-    """One write of the probe, through the member `node`. `error` is "" if it succeeded."""
+    """A probe write sent through member `node`. `error` is "" if it succeeded."""
 
     began: float
     took_s: float
@@ -23,12 +23,12 @@ class Write(Struct, frozen=True, array_like=True):
 
     @property
     def is_fast(self) -> bool:
-        """Whether it succeeded within a second."""
+        """Whether the write succeeded within a second."""
         return not self.error and self.took_s < 1
 
 
 class Mark(Struct, frozen=True):
-    """A change by the fault's script. `phase` is `fault` (once), `step` or `repair`: see `Lab.begin`."""
+    """An action taken by the fault script. `phase` is `fault` (once), `step` or `repair`: see `Lab.begin`."""
 
     at: float
     text: str
@@ -38,12 +38,12 @@ class Mark(Struct, frozen=True):
 
     @property
     def suspects(self) -> frozenset[str]:
-        """The members that may be blamed. There are none if the cluster is in order, or may be."""
+        """The members that may be blamed. Empty if the cluster is, or may be, healthy."""
         return frozenset(self.blamed + self.involved)
 
 
 class Leadership(Struct, frozen=True):
-    """A member was leader from `since`, until it stepped down or ended; None if it never did."""
+    """A member's tenure as leader. `until` is when it stepped down or exited, or None if it never did."""
 
     node: str
     since: float
@@ -51,7 +51,7 @@ class Leadership(Struct, frozen=True):
 
 
 class Alert(Struct, frozen=True):
-    """The first time at which Prometheus had an alert in the state `pending` or `firing`."""
+    """The time at which a Prometheus alert first became `pending` or `firing`."""
 
     at: float
     name: str
@@ -59,12 +59,12 @@ class Alert(Struct, frozen=True):
 
 
 class Truth(Struct, frozen=True, kw_only=True):
-    """One run.
+    """Ground truth for one run.
 
-    zero_ns:  when the fault began, by the wall clock
-    period_s: of the probe; None if it was silent
-    late:     when the late monitor was started; None if there was none
-    alerts:   None if Prometheus did not run
+    zero_ns:  wall-clock time at which the fault began
+    period_s: probe interval, or None if the probe sent nothing
+    late:     start time of the late monitor, or None if there was none
+    alerts:   Prometheus alerts, or None if Prometheus did not run
     """
 
     fault: str
@@ -85,7 +85,7 @@ def read_lines(path: Path) -> list[dict[str, Any]]:
 
 
 def read_truth(folder: Path) -> Truth:
-    """Read the folder of a run. Raises `ValueError` if the run did not get to its end."""
+    """Load the ground truth from a run's directory. Raise `ValueError` if the run did not finish."""
     rows = read_lines(folder / "truth.jsonl")
     if not rows or rows[-1]["kind"] != "complete":
         raise ValueError("the run is incomplete: see lab.log")
@@ -93,7 +93,7 @@ def read_truth(folder: Path) -> Truth:
 
 
 def truth_of(rows: list[dict[str, Any]], logs: dict[str, list[dict[str, Any]]]) -> Truth:
-    """Return the truth from the lines of `truth.jsonl`, and those of each member's log."""
+    """Build the ground truth from the entries in `truth.jsonl` and the members' logs."""
     zero = next(row["t"] for row in rows if row.get("phase") == "fault")
 
     def of_kind(kind: str) -> list[tuple[float, dict[str, Any]]]:
@@ -139,12 +139,12 @@ def _leaderships(node: str, changes: list[tuple[float, bool]]) -> Iterator[Leade
 
 
 def gaps(truth: Truth) -> list[tuple[float, float]]:
-    """Return the times between one successful write and the next. The last one has no end."""
+    """Return the intervals between consecutive successful writes. The last interval is open-ended."""
     ends = sorted(write.began + write.took_s for write in truth.writes if not write.error)
     return list(zip(ends, [*ends[1:], math.inf], strict=False))
 
 
 def was_slow_before(truth: Truth) -> bool:
-    """Return whether writes were slow in the 10 s before the first mark, which makes the run useless."""
+    """Return whether writes were slow in the 10 s before the first mark, which invalidates the run."""
     first = truth.marks[0].at
     return any(not write.is_fast for write in truth.writes if first - 10 <= write.began <= first - 1)

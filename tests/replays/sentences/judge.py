@@ -18,9 +18,9 @@ from tests.replays.sentences.reading import Passage
 from tests.replays.sequences.recording import read_recording
 
 _JUST_BEFORE_S: Final = 15
-"""A status can be 5 s old, and it can take two more to notice that the leader is lost."""
+"""A status may be 5 s old, and detecting a lost leader can take two more statuses."""
 _REPORTED_S: Final = 10
-"""A node can lead for this long before a status says so, if the monitor has to log in first."""
+"""Maximum delay before a status reports a leader, allowing for the monitor to log in first."""
 
 _NODE: Final = r"([\w.-]*\w)"
 _LEADER: Final = re.compile(
@@ -42,11 +42,11 @@ _BREAKS: Final = {
 
 
 class Truth(NamedTuple):
-    """What is known about a recording without the monitor's conclusions.
+    """Ground truth for a recording, independent of the monitor's conclusions.
 
-    leaders: for each node, when it led
-    outages: the times between two writes of a client; empty if there was none
-    error_s: the precision of the outages
+    leaders: each node's periods as leader
+    outages: intervals between consecutive client writes; empty if there was no client
+    error_s: precision of the outages
     """
 
     leaders: dict[str, list[Period]]
@@ -55,7 +55,7 @@ class Truth(NamedTuple):
 
 
 def read_truth(fixture: Path, states: Sequence[ClusterState]) -> Truth:
-    """Return the truth that was kept with a fixture. If that has no leaders, they are from the statuses."""
+    """Load a fixture's ground truth. If it lists no leaders, derive them from the statuses."""
     if fixture.parent.name == "lab":
         return _lab_truth(fixture, states)
     if fixture.parent.name != "sequences":
@@ -86,7 +86,7 @@ def _no_leaders(states: Sequence[ClusterState]) -> dict[str, list[Period]]:
 
 
 def _reported_leaders(states: Sequence[ClusterState]) -> dict[str, list[Period]]:
-    """Return when a status said that its own node or another one led."""
+    """Return the periods in which any node's status reported each node as leader."""
     leaders = _no_leaders(states)
     for state in states[:-1]:
         for observer in state.observers.values():
@@ -100,7 +100,10 @@ def _reported_leaders(states: Sequence[ClusterState]) -> dict[str, list[Period]]
 
 
 def mistakes(passages: Iterable[Passage], truth: Truth, outages: Sequence[Outage] = ()) -> dict[str, list[str]]:
-    """Return each mistake with the texts that make it. The monitor's `outages` only show what time a range is about."""
+    """Map each mistake to the passages that contain it.
+
+    The monitor's `outages` are used only to determine which period a stated range refers to.
+    """
     texts: dict[str, list[str]] = {}
     for passage in dict.fromkeys(passages):
         plain_passage = passage._replace(text=_with_plain_spaces(passage.text))

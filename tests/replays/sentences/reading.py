@@ -29,11 +29,11 @@ _QUOTES: Final = frozenset({"pre", "code"})
 
 
 class Passage(NamedTuple):
-    """A text that is read as a whole.
+    """A self-contained piece of user-facing text.
 
     place:  `row`, `why` or `report`
-    period: the time that it is about, in seconds since the epoch
-    node:   whom it means if it says “the leader” without a name
+    period: the period that the text describes, in seconds since the epoch
+    node:   the node that “the leader” refers to if no name is given
     """
 
     place: str
@@ -60,7 +60,7 @@ def record_states(observations: Sequence[Observation], path: Path) -> list[Clust
 
 
 def read_passages(path: Path, states: Sequence[ClusterState]) -> Iterator[Passage]:
-    """Yield the rows, *Why?* at each new verdict and afterwards, and the report."""
+    """Yield passages from the rows, from *Why?* at each health change and at the end, and from the report."""
     with JournalReader(path) as reader:
         timeline = read_timeline(reader)
         yield from map(_row_passage, rows_of(timeline))
@@ -113,7 +113,7 @@ def _report_passages(page: Element, whole_period: Period) -> Iterator[Passage]:
 
 
 def _own_text(element: Element) -> str:
-    """Return the text without inner blocks and without what is quoted. A tab ends each cell."""
+    """Return an element's text, excluding nested blocks and quotations. Each cell ends with a tab."""
     text = ""
     for part in element.parts:
         if isinstance(part, str):

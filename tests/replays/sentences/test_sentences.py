@@ -12,7 +12,7 @@ from tests.support.files import FIXTURES
 from tests.tools.texts import RECORDINGS, fixture_observations
 
 NAMES: Final = [path.relative_to(FIXTURES).as_posix() for path in RECORDINGS if path.parents[1].name != "releases"]
-"""The recordings of the releases are simulated, or made from other fixtures."""
+"""Recordings to check. Release recordings are excluded because they are simulated or derived from other fixtures."""
 
 
 @pytest.mark.slow

@@ -12,19 +12,19 @@ from tests.replays.sequences.plan import BLOCKED_KINDS, LOST_KINDS, REPORT_S, Se
 from tests.tools.lab.declaration import EFFECTS
 
 NEAR_S: Final = 3
-"""A fault is named by a statement that is at most this far from it."""
+"""Maximum time between a fault and a statement that counts as identifying it."""
 SETTLE_S: Final = 8
-"""For this time after the truth has changed, a monitor may still say what was true before."""
+"""Grace period after a change in the ground truth, during which stale statements are accepted."""
 RANGE_S: Final = 20
-"""By this much, each bound of a stated outage may miss its true length."""
+"""Maximum difference between either bound of a stated outage and its true duration."""
 EARLY_S: Final = 10
 RECOVERY_S: Final = 30
-"""A stated fault can begin that much before the true fault, and end this much after it."""
+"""A stated fault may start up to `EARLY_S` before the true fault and end up to `RECOVERY_S` after it."""
 LONG_S: Final = 15
 LONG_SLOWNESS_S: Final = 90
-"""A lost member or an outage of that length needs an alert, and so does slowness of this length."""
+"""An alert is required after `LONG_S` for a lost member or an outage, and after `LONG_SLOWNESS_S` for slowness."""
 SHORT_SLOWNESS_S: Final = 45
-"""Less than this of slow disks within two minutes must send nothing."""
+"""Disk slowness totalling less than this within two minutes must not trigger an alert."""
 
 _STOPPED: Final = frozenset({"stopped", "crash_loop"})
 _CUT: Final = frozenset({"partitioned", "broken_link", "packet_loss"})
@@ -41,12 +41,15 @@ CAUSES: Final = {
     "membership": frozenset({"membership_change", "member_lists_differ"}),
 }
 _VAGUE: Final = frozenset({"unreachable", "silent", "unknown_state", "not_responding", "not_ready", "caught_up"})
-"""These name a member, but not why it has trouble."""
+"""Causes that identify the affected member but not the reason."""
 _EFFECTS: Final = (EFFECTS | {"flapping"}) - _VAGUE
 
 
 class Verdict(StrEnum):
-    """Each visible fault gets one of the first four. All but the first two are mistakes."""
+    """The outcome of a check.
+
+    Each visible fault gets one of the first four values. All but the first two are errors.
+    """
 
     RIGHT = "right"
     VAGUE = "only the member right"
@@ -67,14 +70,14 @@ class Verdict(StrEnum):
 
 
 class Judgment(NamedTuple):
-    """A verdict, and what it is about."""
+    """A verdict and its subject."""
 
     verdict: Verdict
     about: object
 
 
 class FalseSeconds(NamedTuple):
-    """A statement, and the ticks at which it was made although it was false."""
+    """A false statement and the ticks at which it was made."""
 
     statement: str
     at: list[float]
@@ -84,7 +87,7 @@ class FalseSeconds(NamedTuple):
 
 
 def judge(truth: SequenceTruth, history: History, *, may_guess: bool = False) -> list[Judgment]:
-    """`may_guess` is for etcd: a wrong cause is no mistake if it is only called probable."""
+    """Compare a history with the ground truth. `may_guess`, used for etcd, allows wrong causes marked as probable."""
     false_faults = [
         claim
         for claim in history.faults
@@ -238,7 +241,10 @@ def _alerts_during(history: History, period: Period) -> list[Notification]:
 
 
 def _is_announced(truth: SequenceTruth, history: History, fault: TrueFault) -> bool:
-    """The first two losses of a member each need a notification. Otherwise an alert that still lasts is enough."""
+    """Return whether the fault was covered by an alert.
+
+    A member's first two losses each require a new notification. Otherwise, an ongoing alert is enough.
+    """
     losses = [other for other in truth.faults if other.node == fault.node and other.kind in LOST_KINDS]
     is_new = fault in sorted(losses, key=lambda loss: loss.since)[:2]
     alerts = history.sent(fault.since, fault.until + REPORT_S) if is_new else _alerts_during(history, fault)

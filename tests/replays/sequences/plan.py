@@ -8,27 +8,30 @@ from typing import Final
 from tests.replays.judging.statements import Period
 
 LOST_KINDS: Final = ("kill", "restart", "power_off", "freeze", "partition", "drop_sent", "drop_received")
-"""With these, a member takes no part in the cluster."""
+"""Faults that stop a member from participating in the cluster."""
 NEW_PROCESS_KINDS: Final = LOST_KINDS[:3]
 BLOCKED_KINDS: Final = ("gateway_dropped", "gateway_refused")
-"""These only keep the monitor from a member, which works."""
+"""Faults that only block the monitor's access to a working member."""
 SLOW_KINDS: Final = ("slow_disk", "loss")
 REPORT_S: Final = 7
-"""A Helios gateway reports every 5 s, so a monitor can be this late."""
+"""Maximum detection delay, given that a Helios gateway reports every 5 s."""
 DISK_DELAY_S: Final = 0.3
 LOSS: Final = 0.25
 AFTER_S: Final = 50
-"""A run continues for this time after its last fault, so that its incidents can close."""
+"""Extra run time after the last fault, so that incidents can close."""
 _SHARED_KINDS: Final = ("kill", "power_off", "freeze")
-"""These can hit so many members at once that the others are no majority."""
+"""Faults that may affect enough members at once to cause quorum loss."""
 _MAX_PAUSE_S: Final = 40
 _REST_S: Final = 5
-"""The least time between two faults of one member."""
+"""Minimum interval between faults on the same member."""
 
 
 @dataclass(frozen=True)
 class TrueFault(Period):
-    """`is_visible` is False if the watched servers cannot show it. The kind `stall` is a bug of the Go server."""
+    """An actual fault. The `stall` kind is a bug in the Go server.
+
+    `is_visible` is False if the fault is not observable through the monitored servers.
+    """
 
     kind: str
     node: str
@@ -40,7 +43,7 @@ class TrueFault(Period):
 
 @dataclass(frozen=True)
 class TrueOutage(Period):
-    """The time between two commits. `is_visible` is False if it can hide between two reports."""
+    """An interval between two commits. `is_visible` is False if it could go unnoticed between reports."""
 
     is_visible: bool = True
 
@@ -50,7 +53,7 @@ class TrueOutage(Period):
 
 @dataclass(frozen=True)
 class SequenceTruth:
-    """One run. `error_s` is the precision of its outages, which depends on the rate of writes.
+    """Ground truth for one run. `error_s` is the precision of the outages, which depends on the write rate.
 
     `blind_s` are the seconds in which no working member reported to the monitor.
     """
@@ -63,7 +66,7 @@ class SequenceTruth:
     nodes: int = 3
 
     def lines(self) -> list[str]:
-        """Return the truth for a reviewer."""
+        """Format the ground truth for manual review."""
         periods = sorted([*self.faults, *self.outages], key=lambda period: period.since)
         return [*map(str, periods), f"the run ends at {self.end:.0f} s"]
 

@@ -1,13 +1,14 @@
-"""Recordings of sequences: `etcd-NAME`, `go-NAME` of the Go server (commit 8187d96), and `plain-NAME` of PySyncObj.
+"""Recorded fault sequences: `etcd-NAME`, `go-NAME` (Go server, commit 8187d96) and `plain-NAME` (PySyncObj).
 
 The PySyncObj nodes (0.3.17) sent only Helios protocol messages. They had a heartbeat of 200 ms and an election timeout
-of 3 to 5 s. Their truth is from a client that wrote twice per second, or in an idle cluster asked for a majority.
+of 3 to 5 s. Their ground truth comes from a client that wrote twice per second or, in an idle cluster, checked for a
+majority.
 
-`sidecar-NAME` is hashicorp/raft in Nomad 1.11.3, with a `NodeGateway` in a process of its own beside each node. While a
-node is dead, its gateway sends `error` in place of each status. `gateway_refused` is any fault of a gateway alone.
+`sidecar-NAME` is hashicorp/raft in Nomad 1.11.3, with a `NodeGateway` sidecar process for each node. While a node is
+down, its gateway sends `error` in place of each status. `gateway_refused` covers any gateway-only fault.
 
 The Go nodes had one write per second (ten in `go-snapshot-under-load`), a heartbeat of 200 ms and an election
-timeout of 1.5 s. Their truth is from their logs, and their times count from the start of the run.
+timeout of 1.5 s. Their ground truth comes from their logs, with times relative to the start of the run.
 """
 
 import lzma
@@ -27,24 +28,24 @@ RECORDINGS: Final = FIXTURES / "sequences"
 
 
 class Recording(msgspec.Struct, frozen=True):
-    """The times of `truth` count from `zero_ns`."""
+    """A recorded fault sequence. Times in `truth` are relative to `zero_ns`."""
 
     truth: SequenceTruth
     zero_ns: int
     observations: list[Observation]
 
     def history(self) -> History:
-        """Return what the present rules make of it."""
+        """Replay the recording with the current rules and return the history."""
         return self.judged()[0]
 
     def judged(self) -> tuple[History, list[Judgment]]:
-        """Return the history, and the judgments of it and of each second."""
+        """Return the history and the oracle's results, including the per-second checks."""
         rows, history = replay_with_history(self.observations, self.zero_ns)
         is_etcd = any(observation.source.endswith("/maintenance/status") for observation in self.observations)
         return history, [*judge(self.truth, history, may_guess=is_etcd), *false_seconds(self.truth, rows)]
 
     def write(self, path: Path) -> None:
-        """Write a compressed file."""
+        """Save the recording as a compressed file."""
         path.write_bytes(lzma.compress(msgspec.json.encode(self), preset=6 | lzma.PRESET_EXTREME))
 
 

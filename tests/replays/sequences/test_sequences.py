@@ -75,7 +75,7 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     # The only node came back and failed again between two attempts to connect.
     "seed 11": ["outage outside its range: outage of 56.5 to 80.2 s (-10 to 70 s) lasted 28.9 s"],
 }
-"""What the product still gets wrong. Delete an entry when it is repaired."""
+"""Known failures. Remove an entry once it is fixed."""
 
 
 @pytest.mark.parametrize(

@@ -54,7 +54,10 @@ def assert_no_contradiction(state: ClusterState) -> None:
 
 
 def check_loss_of_followers(seed: int, setup: Setup, lost: int, kind: str) -> None:
-    """Lose the last members for 40 s. Writes stop exactly if the monitor says so, and nobody else is blamed."""
+    """Take down the last `lost` members for 40 s.
+
+    The monitor must report an outage if and only if writes stop, and must not blame any other member.
+    """
     run = SequenceRun(seed, setup, lambda members: [TrueFault(0, 40, kind, node) for node in members[-lost:]])
     recording = run.record()
     truth = recording.truth

@@ -16,19 +16,19 @@ from tests.replays.sequences.plan import (
 
 _FAULT_S: Final = 10
 _OUTAGE_S: Final = 12
-"""A fault of that length can be seen, and so can an outage that is longer than this."""
+"""A fault is observable if it lasts at least `_FAULT_S`, and an outage if it lasts longer than `_OUTAGE_S`."""
 _OWN_FAULT_S: Final = 15
-"""The same without reports on peers, when it takes two statuses of the member itself."""
+"""Replaces `_FAULT_S` if there are no peer reports, since detection then takes two of the member's own statuses."""
 _SILENT_KINDS: Final = (*NEW_PROCESS_KINDS, "freeze")
 _DEAF_KINDS: Final = ("partition", "drop_received")
 
 
 @dataclass(frozen=True)
 class Visibility:
-    """What happened in a run, and who was watched.
+    """A run's ground truth and monitoring coverage.
 
     Attributes:
-        truth: The faults and outages, whether they could be seen or not.
+        truth: The faults and outages, whether observable or not.
         watched: The members whose gateways the monitor connects to.
         leaders: The leader in each second that had one.
         reports_peers: Whether a leader or a candidate reports which peers respond.
@@ -40,7 +40,7 @@ class Visibility:
     reports_peers: bool
 
     def marked(self) -> SequenceTruth:
-        """Return the truth with `is_visible` and `blind_s`."""
+        """Return the ground truth with `is_visible` and `blind_s` filled in."""
         truth = self.truth
         return replace(
             truth,
@@ -58,16 +58,17 @@ class Visibility:
         return set(self.watched) - {item.node for item in silent if item.since <= at < item.until}
 
     def _is_proved(self, fault: TrueFault) -> bool:
-        """Return whether the monitor saw the member before, and a new uptime afterwards."""
+        """Return whether the monitor saw the member before the fault and an uptime reset afterwards."""
         is_within = fault.until + REPORT_S < self.truth.end
         moments = (fault.since - REPORT_S, fault.since - 1, fault.until + REPORT_S)
         is_seen = all(fault.node in self._witnesses(at) for at in moments)
         return fault.kind in NEW_PROCESS_KINDS and is_within and is_seen
 
     def _shows_fault(self, fault: TrueFault) -> bool:
-        """A follower does not report on its peers. The leader does, and so does each member while there is none.
+        """Return whether the fault was observable.
 
-        If none does, a watched member shows its own fault: it is silent, or does not follow a leader that commits.
+        Only the leader reports on its peers, or every member while there is no leader. Without peer reports, a
+        monitored member reveals its own fault by going silent or by not following a leader that is committing.
         """
 
         def shows_itself(at: int) -> bool:

@@ -12,39 +12,41 @@ from helios_gateway.simulation.engine.raft_interface import RaftSettings
 
 UNKNOWN: Final = "unknown"
 ANY: Final = "any"
-"""In the right answers to a question: everything is right, for example about a node that is just being added."""
+"""Wildcard that accepts any answer, for example for a node that is still being added."""
 
 FLAPPING_S: Final = 60.0
 FLAPPING_ELECTIONS: Final = 3
-"""So many elections within `FLAPPING_S` may be called degraded."""
+"""Number of elections within `FLAPPING_S` at which the cluster may be reported as degraded."""
 WROTE_S: Final = 15.0
-"""Writes may be called working for this long after the last one, so that rare writes do not make that flicker."""
+"""Time after the last write during which writes may be reported as working. Avoids flicker with infrequent writes."""
 IDLE_S: Final = 3.0
 
 Answers = Mapping[str, frozenset[Hashable]]
-"""The right answers by question: health, writes, leader, has_leader, term, tolerance, and for each node `role node1`,
-`reachability node1` and `led node1`: whether it has a leader that can commit.
+"""Accepted answers, keyed by question.
 
-`UNKNOWN` among them means that there is nothing to know, for example the role of a stopped node.
+The questions are health, writes, leader, has_leader, term, tolerance and, for each node, `role node1`,
+`reachability node1` and `led node1` (whether the node has a leader that can commit).
+
+`UNKNOWN` means that the question has no answer, such as the role of a stopped node.
 """
 
 
 class Truth:
-    """The right answers at present, and those that were right within the detection bound.
+    """The answers that are correct now or were correct within the detection bound.
 
-    Call `sample` often, and after each change of a role.
+    Call `sample` frequently, and after every role change.
 
-    leader:      the node that leads: a majority follows it, and its members can reach each other
-    extra_bound_s: the delay of the present fault, which is added to the bound
-    is_disturbed: the latency or a disk is slower than normal. No limit is defined from which that is "degraded", so
-                  "healthy" is accepted as well
-    is_crash_looping: a node restarts again and again, which is degraded also while it runs
-    lost_disks:  nodes that started with an empty disk
-    same_id:     two nodes whose gateways report the same id
-    led:         when there was a leader: pairs of the first and the last second, oldest first
-    leaders:     who that was in each term, oldest first
-    terms:       the leaders by term, also those without a majority. Terms repeat if all disks are lost
-    writable:    like `led`, for the times in which a write would have been applied
+    leader:           the node followed by a majority whose members can reach each other
+    extra_bound_s:    delay caused by the current fault, added to the bound
+    is_disturbed:     whether the network or a disk is slower than normal. There is no defined threshold for
+                      "degraded", so "healthy" is also accepted
+    is_crash_looping: whether a node restarts repeatedly, which counts as degraded even while it is up
+    lost_disks:       nodes that started with an empty disk
+    same_id:          two nodes whose gateways report the same ID
+    led:              periods with a leader, as `[start_s, end_s]` pairs, oldest first
+    leaders:          the leader of each term in those periods, oldest first
+    terms:            leaders by term, including leaders without a majority. Terms repeat if all disks are lost
+    writable:         like `led`, for periods in which a write would have been applied
     """
 
     def __init__(self, cluster: RaftCluster, settings: RaftSettings, bound_s: float, *, has_go_log: bool) -> None:
@@ -73,7 +75,7 @@ class Truth:
 
     @property
     def now(self) -> Answers:
-        """The right answers at the last `sample`."""
+        """The correct answers as of the last `sample`."""
         return self._changes[-1][1]
 
     def is_right(self, question: str, answer: Hashable, since_s: float = -math.inf) -> bool:
@@ -88,7 +90,7 @@ class Truth:
         return False
 
     def sample(self) -> None:
-        """Record the present truth."""
+        """Record the current ground truth."""
         now = self._cluster.event_queue.now
         answers = self._answers(now)
         if not self._changes or answers != self._changes[-1][1]:
@@ -161,7 +163,7 @@ class Truth:
         self._leaderless_since_s = now
 
     def _same(self, name: str) -> frozenset[str]:
-        """Return the node, and the other one if they report the same id."""
+        """Return the node and any other node that reports the same ID."""
         return self.same_id if name in self.same_id else frozenset({name})
 
     def _is_stalled(self, leader: Raft) -> bool:
@@ -220,7 +222,7 @@ class Truth:
 
 
 def led_s(led: list[list[float]], since_s: float, until_s: float) -> float:
-    """Return for how many seconds of a period there was a leader."""
+    """Return the number of seconds in a period during which there was a leader."""
     return sum(max(0.0, min(end, until_s) - max(start, since_s)) for start, end in led)
 
 

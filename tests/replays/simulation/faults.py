@@ -238,7 +238,7 @@ def _end_disturbance(run: "Run", fault: ClusterFault) -> None:
 
 
 def _already_over() -> None:
-    """Do nothing at the end of a fault that ends by itself, or lasts."""
+    """Do nothing. Used as the recovery step for self-healing and permanent faults."""
 
 
 KINDS: Final[dict[str, Callable[["Run", str, random.Random], End]]] = {
@@ -293,8 +293,8 @@ CAUSES: Final[dict[str, frozenset[str]]] = {
     "transfer": frozenset({"leader_change"}),
     "same_id": frozenset({"duplicate_id"}),
 }
-"""The right causes of an incident, by kind of fault. Other kinds are no incident."""
+"""Accepted incident causes by fault kind. Other kinds should not cause an incident."""
 
 LOST_CAUSES: Final = frozenset({"stopped", "frozen", "partitioned"})
 LASTING_KINDS: Final = frozenset({"kill", "node_down", "freeze", "partition", "split", "drop_sent", "drop_received"})
-"""With these, a member is lost until the fault ends."""
+"""Faults that make a member unavailable for their whole duration."""

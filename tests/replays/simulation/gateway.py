@@ -47,10 +47,10 @@ def wall_ns(at_s: float) -> int:
 
 
 class Socket:
-    """A WebSocket, as the gateway sees it. `receive` and `on_closed` are called when that reaches the client.
+    """The gateway's end of a WebSocket. `receive` and `on_closed` are called on delivery to the client.
 
-    since:    where the client wants to resume
-    last_seq: number of the last message that was sent
+    since:    the client's requested resume position
+    last_seq: sequence number of the last message sent
     """
 
     def __init__(
@@ -64,16 +64,16 @@ class Socket:
 
 
 class Gateway:
-    """The gateway of one node.
+    """One node's gateway.
 
-    dialect:    "go" sends only statuses. "guide" has only the guide's fields, so nothing about peers, and no REST
-    is_up:      whether its process runs, unless it is that of the node
-    is_own_process: it is not stopped or frozen with its node
-    delay_s:    from the gateway to the monitor, and back
-    repeats:    send each message twice
-    spellings:  keys of `SPELLINGS`, for the dialect "guide"
-    reported_id: what it calls its node, which can be wrong
-    clock_offset_s: how much the clock of its machine is ahead
+    dialect:        "go" sends only statuses. "guide" has only the guide's fields, so no peer data, and no REST API
+    is_up:          whether the process is running; only used with `is_own_process`
+    is_own_process: whether the gateway keeps running when its node is stopped or frozen
+    delay_s:        network delay between the gateway and the monitor, in each direction
+    repeats:        whether to send each message twice
+    spellings:      keys of `SPELLINGS`, for the "guide" dialect
+    reported_id:    the reported node ID, which may be wrong
+    clock_offset_s: how far ahead the host's clock is
     """
 
     def __init__(self, node: str, cluster: RaftCluster, *, dialect: str, phase_s: float, delay_s: float) -> None:
@@ -100,7 +100,7 @@ class Gateway:
             self._queue.schedule(self._queue.now + phase_s, self._send_uptime, 0)
 
     def _start_run(self) -> None:
-        """Forget the messages of the previous process."""
+        """Discard the previous process's messages."""
         self._runs += 1
         self._envelopes = EnvelopeEncoder(f"{self.node}-{self._runs}", self._now_ns)  # as if the cluster was real
         self._replay_buffer = ReplayBuffer(_LIMITS.ring_bytes, _LIMITS.ring_messages, 0)
@@ -109,7 +109,7 @@ class Gateway:
 
     @property
     def is_listening(self) -> bool:
-        """Whether the port accepts connections. The system does that for a frozen process, too."""
+        """Whether the port accepts connections. The OS accepts them even for a frozen process."""
         if self.is_own_process:
             return self.is_up
         server = self._cluster.servers.get(self.node)
@@ -123,7 +123,7 @@ class Gateway:
 
     @property
     def is_reporting(self) -> bool:
-        """Whether a monitor gets the status of the node."""
+        """Whether a monitor receives the node's status."""
         return self.is_listening and self._has_status
 
     @property
@@ -132,7 +132,7 @@ class Gateway:
         return server is not None and server.is_responding
 
     def update(self) -> None:
-        """Close the sockets if the process has stopped, and handle what has waited if it was thawed."""
+        """Close the sockets if the process has stopped, and handle queued requests if it has resumed."""
         if not self.is_listening:
             sockets, self._sockets = self._sockets, []
             for socket in sockets:
@@ -147,7 +147,7 @@ class Gateway:
     # Requests of the client
 
     def request(self, handle: Handler, on_refused: Callable[[Failure], None]) -> None:
-        """Pass a request to the gateway, which arrives later. A frozen process handles it once it is thawed."""
+        """Deliver a request to the gateway after a delay. A frozen process handles it on resuming."""
         self._queue.schedule(self._queue.now + self.delay_s, self._on_request, (handle, on_refused))
 
     def respond(self, respond: Handler) -> None:
@@ -155,7 +155,7 @@ class Gateway:
         self._later(lambda _: respond(), 0)
 
     def open(self, socket: Socket) -> None:
-        """Accept a WebSocket, and send what the client has missed, and the status."""
+        """Accept a WebSocket, replay any missed messages, and send the status."""
         self._sockets.append(socket)
         since = socket.since
         if since is not None:
@@ -172,7 +172,7 @@ class Gateway:
             self._send(socket, self._encode("error", self._no_status))
 
     def close(self, socket: Socket) -> None:
-        """Forget a WebSocket that the client has closed."""
+        """Remove a WebSocket that the client has closed."""
         if socket in self._sockets:
             self._sockets.remove(socket)
 
@@ -191,7 +191,7 @@ class Gateway:
     # Messages
 
     def push(self, message_type: str, body: StateChange | PeerChange | Snapshot) -> None:
-        """Report a change of the node. The Go gateway does not do that."""
+        """Push a node change to clients. The Go gateway does not send these messages."""
         if not self._is_go and self.is_listening and not self.is_frozen:
             self._publish(message_type, body)
 

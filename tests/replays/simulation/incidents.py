@@ -13,14 +13,14 @@ from tests.replays.judging.statements import Claim
 CLUSTER_CAUSES: Final = frozenset(
     {"flapping", "no_leader", "no_quorum_seen", "writes_stopped", "slow_writes", "membership_change"}
 )
-"""These are about no node."""
+"""Causes that are not specific to a node."""
 
 
 class FoundIncidents:
-    """Collects the incidents of a monitor.
+    """A monitor's detected incidents.
 
-    final:  the last version of each
-    stated: all of them, as they were at any time
+    final:  the latest version of each incident
+    stated: every version with distinct claims
     """
 
     def __init__(self) -> None:
@@ -28,7 +28,7 @@ class FoundIncidents:
         self.stated: list[Incident] = []
 
     def add(self, events: Iterable[Event], ongoing: Iterable[Incident]) -> None:
-        """Add what the events and the open incidents say."""
+        """Record the incidents in `events` and the ongoing incidents."""
         for incident in (*(event.body for event in events if isinstance(event.body, Incident)), *ongoing):
             self.final[incident.key] = incident
             if _claims(incident) not in map(_claims, self.stated):
@@ -45,12 +45,12 @@ def _claims(incident: Incident) -> set[Claim]:
 
 @dataclass
 class IncidentTally:
-    """Runs with one kind of fault. Those after `found` count only runs with an incident.
+    """Run counts for one kind of fault. The fields after `found` count only runs with an incident.
 
-    due:      the fault lasted long enough, so that there must be an incident
-    missed:   there was none although it was due
-    node:     each incident was about the right node. That of a transfer named two leaders, one after the other
-    cause:    each incident had the right cause
+    due:      the fault lasted long enough to require an incident
+    missed:   a required incident was missing
+    node:     every incident named the correct node or, for a transfer, two consecutive leaders
+    cause:    every incident had the correct cause
     probably: some cause was stated with "probably"
     wrong:    a wrong cause was stated without "probably" at any time, or there was no fault
     """
@@ -84,9 +84,9 @@ def judge_incidents(
     leaders: Iterable[str] = (),
     is_due: bool,
 ) -> IncidentTally:
-    """Compare the incidents of a run with the right causes and nodes; no causes: there should be no incident.
+    """Compare a run's incidents with the expected causes and nodes. Empty `causes` means no incident is expected.
 
-    leaders: that of each term, oldest first
+    leaders: each term's leader, oldest first
     """
     is_found = bool(final)
     changes = {

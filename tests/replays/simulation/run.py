@@ -27,26 +27,26 @@ from tests.replays.simulation.incidents import IncidentTally, judge_incidents
 from tests.replays.simulation.session import Monitor
 
 VARIANTS: Final = ("ours", "go")
-"""The dialects that report on peers, from which the cause of a single fault follows."""
+"""Dialects with peer reports, which make it possible to infer the cause of a single fault."""
 ALL_GATEWAYS: Final = "all gateways"
 LEADER_ONLY: Final = "leader only"
 RUN_S: Final = 60.0
 STEP_S: Final = 0.1
 FIRST_JUDGED_S: Final = 6.0
-"""Before that, the monitor is still connecting."""
+"""Time at which checks begin. Until then, the monitor is still connecting."""
 ROUND_TRIP_S: Final = 1.0
 BOUND_S: Final = STATUS_PERIOD_S + 2.0 + ROUND_TRIP_S
-"""How late the monitor may notice a change; the delay of the fault itself is added."""
+"""Maximum detection delay, excluding any delay caused by the fault itself."""
 
 NO_LEADER_S: Final = 1.0
-"""After this time without a leader in total, that is an incident itself."""
+"""Total leaderless time above which the lack of a leader is itself a valid incident cause."""
 NOTICED_S: Final = 15.0
-"""After this time, a member that is lost is an incident."""
+"""Time after which a lost member must be reported as an incident."""
 
 LEADERLESS_ERROR_S: Final = 0.5
-"""A stated period without a leader may overlap with a leadership for so long."""
+"""Maximum overlap between a reported leaderless period and an actual leadership."""
 OUTAGE_ERROR_S: Final = 2 * STEP_S
-"""Both ends of a true outage are only sampled."""
+"""Tolerance for outage durations, since both ends of a true outage are sampled."""
 
 Assess = Callable[[ClusterState, int], ClusterHealth]
 
@@ -59,10 +59,10 @@ _DOCUMENTED_SETTINGS: Final = RaftSettings(snapshot_threshold=_NO_SNAPSHOTS)
 
 @dataclass(frozen=True)
 class Scenario:
-    """One fault. Its details, such as its start and the node, are random.
+    """A single-fault scenario. Details such as the start time and the node are random.
 
-    duration_s: until the fault ends, unless its kind decides that
-    write_s:    the time between two writes
+    duration_s: duration of the fault, unless determined by its kind
+    write_s:    interval between writes
     """
 
     kind: str
@@ -73,7 +73,7 @@ class Scenario:
 
 
 def random_scenario(seed: int, kind: str = "") -> Scenario:
-    """Return the scenario of a seed. The rest of it stays the same if the kind is given."""
+    """Generate a scenario from a seed. Passing `kind` does not affect the other fields."""
     rng = random.Random(f"{seed} scenario")
     random_kind = rng.choice(list(KINDS))
     return Scenario(
@@ -87,7 +87,7 @@ def random_scenario(seed: int, kind: str = "") -> Scenario:
 
 @dataclass
 class Tally:
-    """Seconds per statement."""
+    """Number of seconds for which a statement was false, unknown or correct."""
 
     false: int = 0
     unknown: int = 0
@@ -104,9 +104,9 @@ class Tally:
 class Result:
     """The outcome of one run for one monitor.
 
-    found:            the incidents that the monitor found
-    false_statements: one line per second that had any
-    trace:            one line per second with all statements, if asked for
+    found:            the incidents that the monitor detected
+    false_statements: one line for each second with a false statement
+    trace:            one line per second with all statements, if requested
     """
 
     seed: int
@@ -127,7 +127,7 @@ class Result:
 
 
 def statements(health: ClusterHealth) -> dict[str, Hashable]:
-    """Return what the monitor says, by question (see `actual.Answers`)."""
+    """Return the monitor's statements, keyed by question (see `actual.Answers`)."""
     claims: dict[str, Hashable] = {
         "health": str(health.level),
         "writes": str(health.writes),
@@ -143,7 +143,7 @@ def statements(health: ClusterHealth) -> dict[str, Hashable]:
 
 
 class _Cluster(RaftCluster):
-    """Passes each event on immediately, so that not even a short role is missed."""
+    """A cluster that forwards events immediately, so that short-lived roles are not missed."""
 
     on_event: Callable[[SimulationEvent], None] | None = None
 
@@ -154,7 +154,7 @@ class _Cluster(RaftCluster):
 
 
 class Run:
-    """A cluster with its gateways and monitors. The seed determines what the scenario leaves open."""
+    """A cluster with its gateways and monitors. The seed determines any details that the scenario does not specify."""
 
     def __init__(
         self, scenario: Scenario, variant: str, seed: int = 0, *, has_trace: bool = False, assess: Assess = assess
@@ -250,7 +250,7 @@ class Run:
         self.queue.run_until(6.0, None)
 
     def later(self, delay_s: float, action: Callable[[], None]) -> None:
-        """Call `action` after so many simulated seconds."""
+        """Call `action` after `delay_s` simulated seconds."""
         self.queue.schedule(self.queue.now + delay_s, lambda _: action(), 0)
 
     def _begin_fault(self, _: int) -> None:
@@ -299,7 +299,7 @@ class Run:
             result.trace.append(f"{second:3.0f} s  {_summary(claims, self.truth.now, false.keys())}")
 
     def _reaches_no_leader(self, monitor: Monitor) -> bool:
-        """Return whether the monitor reaches members, of which none has a working leader. That is critical."""
+        """Return whether the monitor reaches some members but none has a working leader, which counts as critical."""
         reporting_nodes = [gateway.node for gateway in monitor.gateways if gateway.is_reporting]
         return bool(reporting_nodes) and all(
             self.truth.is_right(f"led {node}", answer=False) for node in reporting_nodes
@@ -310,7 +310,7 @@ class Run:
         _add_false(result, self.queue.now - self.start_s, [] if is_right else [text])
 
     def _judge_lanes(self, result: Result, monitor: Monitor) -> None:
-        """Compare the present span of each lane, and those that began and ended within the last second."""
+        """Check each lane's current span and any spans that began and ended within the last second."""
         for node, spans in monitor.state.role_spans.items():
             for span in {*spans[-1:], *(span for span in spans if span.since_ns > monitor.now_ns - NS)}:
                 claims = {"role": str(span.role), "reachability": str(span.reachability)} if span.role else {}
@@ -323,7 +323,7 @@ class Run:
                 self._count(result, "lanes", text, is_right=is_right)
 
     def _judge_good_news(self, result: Result, monitor: Monitor) -> None:
-        """Check that a member is really back, and that nothing is resolved while the fault lasts."""
+        """Check that reported recoveries are real, and that nothing is resolved while the fault is ongoing."""
         resolutions = [
             alert.text for alert in monitor.alerts if alert.kind == "incident" and alert.until_ns is not None
         ]
@@ -347,7 +347,7 @@ class Run:
         monitor.alerts.clear()
 
     def _judge_outages(self, result: Result, monitor: Monitor) -> None:
-        """Check that the range of each proved outage contains its true duration."""
+        """Check that the range of each confirmed outage contains its true duration."""
         stops_s = [*leaderless(self.truth.writable), (self.truth.writable[-1][1], self.queue.now)]
         # While messages or disks are slow, a leader commits that much later.
         error_s = OUTAGE_ERROR_S + (0.0 if self.kind == "late_reports" else self.truth.extra_bound_s)
@@ -358,7 +358,7 @@ class Run:
             self._count(result, "outages", text, is_right=true_s is None)
 
     def _judge_leaderless(self, result: Result, monitor: Monitor) -> None:
-        """Compare the periods without a leader that are over. Those that the monitor does not mention are unknown."""
+        """Check the completed leaderless periods. Periods that the monitor did not report count as unknown."""
         tally = result.tallies["leaderless"]
         stated_periods = [
             (simulated_s(span.since_ns), simulated_s(span.until_ns))
@@ -420,7 +420,7 @@ def _text(answers: frozenset[Hashable] | None) -> str:
 
 
 def _summary(claimed: dict[str, Hashable], truth: Answers, false: Collection[str]) -> str:
-    """Return all statements in one line, each with the truth if that is different."""
+    """Format all statements on one line, adding the ground truth where it differs."""
     parts: dict[str, list[str]] = defaultdict(list)
     for question, answer in claimed.items():
         name, _, node = question.partition(" ")

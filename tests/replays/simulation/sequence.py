@@ -34,7 +34,7 @@ _STEP_DOWN_S: Final = 30
 
 @dataclass(frozen=True)
 class Setup:
-    """The surroundings of a sequence. `watched` are places in the list of members, which begins with the leader.
+    """Cluster configuration for a sequence. `watched` contains indexes into the member list (leader first).
 
     With the dialect "guide", the Raft can behave like PySyncObj (`is_patient`), and the messages can have `spellings`.
     With `has_sidecars`, each gateway outlives its node, and then sends the guide's `error` in place of each status.
@@ -49,7 +49,7 @@ class Setup:
 
 
 def random_setup(seed: int, nodes: int | None = None, dialect: str = "") -> Setup:
-    """Return the surroundings of a seed. In two runs of three, all gateways are watched."""
+    """Generate a setup from a seed. All gateways are monitored in two out of three runs."""
     rng = random.Random(f"{seed} setup")
     nodes = nodes or rng.randint(1, 7)
     monitored_indices = rng.sample(range(nodes), rng.choice((nodes, nodes, rng.randint(1, nodes))))
@@ -67,7 +67,7 @@ def random_setup(seed: int, nodes: int | None = None, dialect: str = "") -> Setu
 class _PatientRaft(Raft):
     """Behaves like PySyncObj, whose leader steps down only after 30 s without a majority.
 
-    A follower that has no connection starts no election, and goes on naming its last leader.
+    A follower that has no connection does not start an election, and keeps reporting its last leader.
     """
 
     is_connected: Callable[[str], bool]
@@ -84,7 +84,7 @@ class _PatientRaft(Raft):
 
 
 class _GoRaft(Raft):
-    """Commits what half of the members have, as the Go server does."""
+    """A Raft that commits entries once half of the members have them, like the Go server."""
 
     def _advance_commit_index(self, leader_state: LeaderState, _now: float) -> None:
         matches = sorted([self.storage.log.last_index, *(peer.match_index for peer in leader_state.progress.values())])
@@ -139,7 +139,7 @@ class SequenceRun(Run):
         return {}
 
     def record(self) -> Recording:
-        """Run to the end."""
+        """Run to completion and return the recording."""
         self.cluster.on_event = self._on_event
         self._write(0)
         for fault in self._faults:

@@ -49,9 +49,9 @@ from tests.replays.simulation.incidents import FoundIncidents
 
 
 class Monitor:
-    """Watches a cluster through these gateways. While it is suspended, everything that arrives waits.
+    """A monitor connected to the given gateways. Input is queued while it is suspended.
 
-    events, alerts: those that were sent and are not judged yet
+    events, alerts: emitted events and alerts that have not been checked yet
     """
 
     def __init__(self, gateways: list[Gateway], queue: EventQueue, rng: random.Random) -> None:
@@ -70,7 +70,7 @@ class Monitor:
 
     @property
     def now_ns(self) -> int:
-        """The present time in nanoseconds since the epoch."""
+        """The current time in nanoseconds since the epoch."""
         return wall_ns(self.queue.now)
 
     def observe(self, observation: Observation) -> None:
@@ -83,25 +83,25 @@ class Monitor:
             self.alerts += changed_alerts
 
     def run(self, action: Callable[[], None]) -> None:
-        """Run what happens to a session: now, or after the suspension."""
+        """Run a session callback, or queue it if the monitor is suspended."""
         if self._is_suspended:
             self._backlog.append(action)
         else:
             action()
 
     def suspend(self) -> None:
-        """Stop to run, as on a machine that sleeps."""
+        """Suspend the monitor, simulating system sleep."""
         self._is_suspended = True
 
     def resume(self) -> None:
-        """Continue, first with what has arrived meanwhile."""
+        """Resume the monitor, processing queued input first."""
         self._is_suspended = False
         backlog, self._backlog = self._backlog, []
         for action in backlog:
             action()
 
     def tick(self) -> bool:
-        """Apply that a second went by. Return False while the monitor is suspended."""
+        """Apply a one-second tick. Return False while the monitor is suspended."""
         if self._is_suspended:
             return False
         self.observe(tick(self.now_ns))
@@ -113,20 +113,20 @@ class Monitor:
 
 
 class RecordingMonitor(Monitor):
-    """Also keeps its observations, in `seen`."""
+    """A monitor that records its observations in `seen`."""
 
     def __init__(self, gateways: list[Gateway], queue: EventQueue, rng: random.Random) -> None:
         self.seen: list[Observation] = []
         super().__init__(gateways, queue, rng)
 
     def observe(self, observation: Observation) -> None:
-        """Apply an observation, and keep it."""
+        """Apply and record an observation."""
         super().observe(observation)
         self.seen.append(observation)
 
 
 class VirtualSession:
-    """Carries out the effects of `connection.py`, as `core/sources/helios/session.py` does, but in virtual time."""
+    """Virtual-time equivalent of `core/sources/helios/session.py`, which executes the effects of `connection.py`."""
 
     def __init__(self, monitor: Monitor, gateway: Gateway, rng: random.Random) -> None:
         self._monitor = monitor
@@ -145,7 +145,7 @@ class VirtualSession:
         self._wake_ns: int | None = None
 
     def step(self, event: Input) -> None:
-        """Pass an input to the connection, and carry out its effects."""
+        """Pass an input to the connection and execute the resulting effects."""
         for effect in self._connection.step(event, self._monitor.now_ns):
             self._perform(effect)
         self._schedule_wake()
@@ -207,9 +207,9 @@ class VirtualSession:
         self._monitor.observe(Observation(self.name, epoch, self._monitor.now_ns, kind, text, source, status))
 
     def _request(self, answer: Callable[[], Handler], fail: Callable[[Failure], Input], timeout_s: float) -> None:
-        """Send a request. `answer` is called at the gateway, and returns what happens at the monitor.
+        """Send a request. `answer` runs on the gateway and returns a callback to run on the monitor.
 
-        Only the first result counts: that, or a failure.
+        Only the first outcome is delivered, whether it is the response or a failure.
         """
         is_done = False
 

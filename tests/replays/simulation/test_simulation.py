@@ -39,7 +39,7 @@ SCENARIOS: Final = {
     "reports arrive twice": (Scenario("repeated_reports", LEADER), ""),
     "monitor is suspended": (Scenario("suspended_monitor", LEADER), ""),
 }
-"""Each with the cause of its only incident, for a monitor that is connected to all gateways; "" for no incident."""
+"""Scenarios and the expected cause of their single incident ("" for none) when all gateways are monitored."""
 
 
 def assert_nothing_false(results: list[Result]) -> None:
@@ -68,7 +68,7 @@ def test_rolling_restart_is_one_incident(variant: str) -> None:
 
 
 def test_even_split_is_one_incident_with_outage() -> None:
-    """The Go server would go on committing: see `sequences/test_sizes.py`."""
+    """The Go server would keep committing: see `sequences/test_sizes.py`."""
     results = Run(Scenario("split", LEADER, 4, 30.0), "ours").run()
     assert_nothing_false(results)
     (incident,) = results[0].found

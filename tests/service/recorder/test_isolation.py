@@ -1,4 +1,4 @@
-"""A blocking call for one cluster delays no other."""
+"""A blocking call for one cluster does not delay other clusters."""
 
 import asyncio
 import socket
@@ -13,7 +13,7 @@ from helios_desktop.service.recorder.isolation import MAX_THREADS, isolate_block
 
 @pytest.fixture
 def released() -> Iterator[threading.Event]:
-    """What the blocked threads wait for."""
+    """Yield the event that releases the blocked threads."""
     event = threading.Event()
     yield event
     event.set()

@@ -73,7 +73,7 @@ ADMIN = Credentials("admin", "admin123")
 
 
 class Observed:
-    """A cluster, and the gateway that watches it for others."""
+    """A cluster and the gateway that monitors it on behalf of clients."""
 
     def __init__(self, nodes: SimulatedCluster, cluster: ObservedCluster, journals: Path) -> None:
         self.nodes = nodes
@@ -126,7 +126,7 @@ def watching(url: str) -> AbstractAsyncContextManager[Monitor]:
 
 @asynccontextmanager
 async def connected(url: str, query: str = "") -> AsyncIterator[aiohttp.ClientWebSocketResponse[bool]]:
-    """Connect as the guide says."""
+    """Open a WebSocket as described in the guide."""
     token = await log_in(url)
     async with aiohttp.ClientSession() as http, http.ws_connect(f"{url}/ws/cluster?token={token}{query}") as socket:
         yield socket
@@ -424,7 +424,7 @@ async def test_history_needs_the_permission_to_watch(harness: Observed, path: st
                 return answer.status
 
         async def refusal(protocols: tuple[str, ...]) -> int | None:
-            """Return the status of the handshake if it failed, otherwise with which code the first message closes."""
+            """Return the HTTP status if the handshake fails, otherwise the code of the immediate Close frame."""
             try:
                 async with http.ws_connect(f"{harness.url}{path}/ws/cluster", protocols=protocols) as socket:
                     assert (await socket.receive()).type is aiohttp.WSMsgType.CLOSE

@@ -33,11 +33,12 @@ from tests.tools.benchmarks.formatting import COLUMNS, cells, verdict
 
 
 class Benchmark(NamedTuple):
-    """A measurement. tests/tools/benchmarks/performance.py describes it.
+    """A benchmark, whose description is in tests/tools/benchmarks/performance.py.
 
-    measure: takes `is_tiny`; the tests run it at a size that only shows that it works
-    needs:   keys of `PROGRAMS`
-    is_long: it takes ten minutes or more, and runs only if it is named
+    Attributes:
+        measure: Runs the benchmark. Smoke tests set its `is_tiny` argument to use a minimal workload.
+        needs: Required programs, as keys of `PROGRAMS`.
+        is_long: Whether it takes ten minutes or more. Long benchmarks run only when requested by name.
     """
 
     measure: Callable[[bool], list[Figure]]
@@ -46,7 +47,7 @@ class Benchmark(NamedTuple):
 
     @property
     def absent_programs(self) -> list[str]:
-        """The programs that it needs, and that are not installed."""
+        """Required programs that are not installed."""
         return [program for program in self.needs if not PROGRAMS[program]]
 
 
@@ -84,7 +85,7 @@ def _require_programs(names: list[str]) -> None:
 
 
 def main() -> int:
-    """Print the figures of each benchmark when it is done. Return 1 if a target was missed."""
+    """Print each benchmark's results as it finishes. Return 1 if a target was missed."""
     default_names = [name for name, benchmark in BENCHMARKS.items() if not benchmark.is_long]
     long = [name for name in BENCHMARKS if name not in default_names]
     parser = argparse.ArgumentParser(

@@ -47,18 +47,18 @@ _IDLE_S: Final = "HELIOS_BENCH_IDLE_S"
 _NIGHT: Final = "HELIOS_BENCH_NIGHT"
 _TICK_MS: Final = 10
 _Steps = Generator[int, None, float]
-"""Yields for how many milliseconds the event loop shall run, and returns a figure."""
+"""A generator that yields how long to run the event loop, in milliseconds, and returns a measurement."""
 
 
 def measure(is_tiny: bool) -> list[Figure]:
-    """Return the figures of the window, of the export and of the disk. All times but the pause are processor time."""
+    """Measure the GUI, the export and disk usage. All times except the pause are CPU time."""
     with tempfile.TemporaryDirectory() as name:
         folder = week_journals(Path(name), is_tiny=is_tiny)
         return figures(folder, hour_length_s(is_tiny=is_tiny), idle_s=1 if is_tiny else 20)
 
 
 def figures(folder: Path, hour_s: int, idle_s: int) -> list[Figure]:
-    """Measure with the journals that `week_journals` has written."""
+    """Run the measurements on the journals written by `week_journals`."""
     empty = Peer("empty startup", asyncio.run(_run_window(None, 0))["start"])
     with JournalReader(folder / "week") as reader:
         _first_ns, end_ns = reader.span_ns() or (0, 0)
@@ -133,7 +133,7 @@ def _save_cluster(folder: Path, url: str, journal: Path | None) -> None:
 
 
 def _cost_s(window: MainWindow, act: Callable[[], object]) -> _Steps:
-    """Return the processor time of all threads until the program is idle again."""
+    """Call `act` and return the CPU time used by all threads until the app is idle again."""
     begun_s = time.process_time()
     is_busy = True
     act()
@@ -157,7 +157,7 @@ def _slowest_s(window: MainWindow, acts: Iterator[Callable[[], object]]) -> _Ste
 
 
 def _use(window: MainWindow, idle_s: int) -> Iterator[int]:
-    """Act as a user, and print the figures as JSON. Without `idle_s`, only the start is measured."""
+    """Simulate a user and print the results as JSON. If `idle_s` is 0, measure only startup."""
     header = window.panels.timeline.header
     time_range = window.panels.charts.range
     ticks = list[float]()

@@ -36,11 +36,11 @@ SECONDS: Final = 30
 MANY: Final = int(os.environ.get("HELIOS_BENCH_CLUSTERS", "100"))
 
 _POLLS_PER_S: Final = 4.5
-"""Three statuses, and the metrics of three members every 2 s."""
+"""Polls per second for three members: status every second and metrics every 2 s."""
 _MANY_PERIOD_S: Final = 2
-"""The period of the status at which a hundred clusters must fit on one core."""
+"""Status poll interval at which a hundred clusters must fit on one core."""
 _FIRST_OBSERVATIONS: Final = 24
-"""With that many, a cluster of three has all its connections."""
+"""Number of observations after which a three-member cluster is fully connected."""
 _Profile = Mapping[str, object]
 
 
@@ -52,7 +52,7 @@ class _Recording:
     journals: Path
 
     def observations(self) -> list[int]:
-        """Return how many observations the journal of each calm cluster has."""
+        """Return the number of observations in each healthy cluster's journal."""
         counts = []
         for path in self.journals.glob("*calm*.journal"):
             with closing(sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True)) as journal:
@@ -75,9 +75,9 @@ async def _process(*command: str, **options: object) -> AsyncIterator[asyncio.su
 
 @asynccontextmanager
 async def _etcd(folder: Path, *, caches_metrics: bool = False) -> AsyncIterator[tuple[Cluster, _Profile]]:
-    """Run three members with client certificates, and write to them. Yield them with their settings as saved.
+    """Run three members with client certificates under write load, and yield the cluster and its profile.
 
-    caches_metrics: for many monitors, whose scrapes would make etcd compete with them for the cores
+    Set `caches_metrics` when running many monitors, whose scrapes would otherwise make etcd compete with them for CPU.
     """
     files = create_certificates(folder)
     cluster = Cluster(folder, certificates=files)
@@ -114,7 +114,7 @@ def _configure(config: Path, profiles: Mapping[str, _Profile], webhook: str) -> 
 
 @asynccontextmanager
 async def _gateway(profiles: Mapping[str, _Profile], webhook: str = "") -> AsyncIterator[_Recording]:
-    """Run a gateway for these saved clusters. Yield it when all of them are recorded."""
+    """Run a gateway for these profiles, and yield it once it is recording every cluster."""
     with tempfile.TemporaryDirectory() as folder:
         config = Path(folder, "helios-desktop")
         _configure(config, profiles, webhook)
@@ -198,7 +198,10 @@ async def _many(folder: Path, *, is_tiny: bool) -> list[Figure]:
 
 
 async def _member(folder: Path, *, is_tiny: bool) -> Figure:
-    """Ten monitors stand out from a member's noise, and are few enough to be polled at the usual pace."""
+    """Measure the CPU load that one recorder puts on an etcd member.
+
+    Ten monitors are enough to rise above the noise, but few enough to keep the normal polling rate.
+    """
     count, seconds = (1, 0.5) if is_tiny else (10, SECONDS / 2)
     async with _etcd(folder) as (cluster, profile):
         members = [member.pid for member in cluster.members.values()]
@@ -210,7 +213,7 @@ async def _member(folder: Path, *, is_tiny: bool) -> Figure:
 
 
 async def _hostile(stack: AsyncExitStack, attack: str, members: int) -> _Profile:
-    """Start a server that poses as that many members, and attacks from the beginning."""
+    """Start a malicious server that poses as `members` members and attacks immediately."""
     command = (sys.executable, "-m", "tests.tools.hostile_etcd", "--serve", f"--members={members}", attack)
     server = await stack.enter_async_context(_process(*command, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
     assert server.stdin is not None
@@ -255,7 +258,7 @@ async def _isolation(folder: Path, *, is_tiny: bool) -> list[Figure]:
 
 
 def measure_one(is_tiny: bool) -> list[Figure]:
-    """Return the cost of one cluster, beside Prometheus."""
+    """Measure the cost of monitoring one cluster, compared with Prometheus."""
     with tempfile.TemporaryDirectory() as folder:
         return asyncio.run(_one(Path(folder), is_tiny=is_tiny))
 
@@ -270,6 +273,6 @@ def measure_many(is_tiny: bool) -> list[Figure]:
 
 
 def measure_isolation(is_tiny: bool) -> list[Figure]:
-    """Return how long an alert takes in two gateways, one of which also watches clusters in trouble."""
+    """Compare the alert latency of two gateways, one of which also monitors faulty clusters."""
     with tempfile.TemporaryDirectory() as folder:
         return asyncio.run(_isolation(Path(folder), is_tiny=is_tiny))

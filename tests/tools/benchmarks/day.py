@@ -42,7 +42,7 @@ from tests.tools.benchmarks.figure import Figure
 
 SOURCES: Final = ("the Go gateway", "the demo server", "etcd")
 HOURS: Final = 2
-"""What is recorded, and then counted as part of a day."""
+"""Recording duration. The result is extrapolated to a full day."""
 WRITES_PER_S: Final = 2
 _STEPS_PER_S: Final = 10
 _FLUSH_EVERY_S: Final = 3_600
@@ -50,7 +50,7 @@ _MEMBERS: Final = {"n1": "13925411541483051029", "n2": "11051272983670473691", "
 
 
 def _of_gateways(*, is_go: bool) -> Iterator[list[Observation]]:
-    """Yield what three gateways send, second by second."""
+    """Yield observations from three gateways, one batch per second."""
     rng = random.Random(1)
     queue = EventQueue()
     cluster = RaftCluster(
@@ -80,7 +80,7 @@ def _of_gateways(*, is_go: bool) -> Iterator[list[Observation]]:
 
 
 def of_etcd(election_every_s: int) -> Iterator[list[Observation]]:
-    """Yield the responses of three members that are asked every second."""
+    """Yield the responses of three members polled once per second."""
     rng = random.Random(1)
     second = 0
     index = 1_000
@@ -127,7 +127,7 @@ def _timed(status: str, rng: random.Random) -> str:
 
 
 def _metrics(member: str, rng: random.Random) -> str:
-    """Return the messages of two seconds, and how long the disk took for their writes."""
+    """Return a JSON-encoded scrape covering two seconds of peer traffic and disk write latency."""
     metrics = {LINK_HEARTBEATS: 144.0, SYNCS: 2.0 * WRITES_PER_S, SYNC_SECONDS: round(rng.uniform(0.01, 0.03), 4)}
     for peer in (f"{int(other):x}" for other in _MEMBERS.values() if other != member):
         metrics[f'{RECEIVED}{{From="{peer}"}}'] = rng.randrange(2000, 2500)
@@ -143,7 +143,7 @@ def _metrics(member: str, rng: random.Random) -> str:
 
 
 async def record(path: Path, source: str, hours: float) -> None:
-    """Let a monitor record that many hours of this source, as fast as it can."""
+    """Record `hours` hours of data from `source` as fast as possible."""
     count = round(hours * 3600)
     is_go = source == "the Go gateway"
     seconds = of_etcd(count + 1) if source == "etcd" else _of_gateways(is_go=is_go)
@@ -163,7 +163,7 @@ async def record(path: Path, source: str, hours: float) -> None:
 
 
 def measure(is_tiny: bool) -> list[Figure]:
-    """Return the size of each journal, as of a whole day."""
+    """Return each source's journal size, extrapolated to a full day."""
     hours = 0.01 if is_tiny else HOURS
     figures = []
     for source in SOURCES:

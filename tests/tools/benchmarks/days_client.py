@@ -28,7 +28,7 @@ from tests.tools.benchmarks.process import resident_mib
 from tests.tools.benchmarks.whole_program import measure_program
 
 _LEVEL_HOURS: Final = 8
-"""Growth has ended if so many hours add less than 1 %."""
+"""Memory usage has plateaued once it grows by less than 1 % over this many hours."""
 _FULL_HOURS: Final = 20  # by then, a series with a sample every 5 s is full
 _TURN_S: Final = 600
 
@@ -44,7 +44,7 @@ async def _open(journal: Path) -> FakeCluster:
 
 
 def _run_second(cluster: FakeCluster, second: int, rng: random.Random) -> None:
-    """Send what a calm cluster does, and also the leader's latency every second and ten metrics per node every 5 s."""
+    """Send one second of steady-state traffic, plus the leader's latency and, every 5 s, ten metrics per node."""
     cluster.now_s = START_S + second
     for message in messages_at(second, "calm", 3, rng):
         cluster.frame(*message)
@@ -57,7 +57,7 @@ def _run_second(cluster: FakeCluster, second: int, rng: random.Random) -> None:
 
 
 async def measure(window: MainWindow, _host: WindowHost, folder: Path, max_hours: float) -> list[float]:
-    """Return the resident memory in MiB at the start and after each hour. The clusters take turns in the window."""
+    """Return the RSS in MiB at the start and after each hour. The window cycles through the clusters."""
     clusters = [await _open(folder / f"{name}.journal") for name in "abc"]
     open_clusters = [open_cluster(cluster.monitor) for cluster in clusters]
     rng = random.Random(1)

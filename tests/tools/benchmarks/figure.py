@@ -6,14 +6,14 @@ from msgspec import Struct
 
 
 class Peer(Struct, frozen=True):
-    """Who did the same in the same run, and its number in the same unit."""
+    """A baseline for comparison, measured in the same run and unit."""
 
     name: str
     value: float
 
 
 class Figure(Struct, frozen=True, omit_defaults=True):
-    """The target of `value` is `most` or `least`, if any. With a peer, the target is a multiple of its value."""
+    """A measurement with an optional target, `most` or `least`. With a `peer`, the target is a ratio to its value."""
 
     measure: str
     value: float
@@ -24,12 +24,12 @@ class Figure(Struct, frozen=True, omit_defaults=True):
 
     @property
     def judged(self) -> float:
-        """What the target is about: the value, or how many times the peer's it is."""
+        """The number compared with the target: the value, or its ratio to the peer's value."""
         return self.value if self.peer is None else self.value / self.peer.value
 
     @property
     def share(self) -> float | None:
-        """How much it takes of what its target allows: above 1 it falls short. None without a target."""
+        """The fraction of the budget used, or None without a target. Above 1, the target is missed."""
         if self.most is not None:
             if self.most:
                 return max(0.0, self.judged) / self.most
@@ -42,10 +42,10 @@ class Figure(Struct, frozen=True, omit_defaults=True):
 
     @property
     def is_met(self) -> bool | None:
-        """None without a target."""
+        """Whether the target is met, or None without a target."""
         return None if self.share is None else self.share <= 1
 
 
 def spaced(number: float) -> str:
-    """Whole, its thousands apart, as the pages write it."""
+    """Format a number as an integer with spaces as thousands separators, as in the docs."""
     return f"{number:,.0f}".replace(",", " ")

@@ -24,7 +24,7 @@ _Profiles = Mapping[str, Mapping[str, object]]
 
 
 class _Cost(NamedTuple):
-    """CPU is in per cent of a core. `recorded` is in per cent of the observations that were due."""
+    """Resource usage. CPU is a percentage of one core, and `recorded` a percentage of the expected observations."""
 
     cpu: Sequence[float]
     shares: Sequence[Share]
@@ -52,12 +52,12 @@ class _Recorder(ServerProcess):
 
 
 async def _observations(recorders: Sequence[_Recorder]) -> int:
-    """Count in a thread, because this loop serves the metrics."""
+    """Count the observations in a thread, because this event loop also serves the metrics."""
     return await asyncio.to_thread(lambda: sum(recorder.observations() for recorder in recorders))
 
 
 async def _wait_until_divided(recorders: Sequence[_Recorder], profiles: _Profiles, checks: int) -> list[Share]:
-    """Return the shares once they were right in so many checks in a row: a recorder that starts late moves clusters."""
+    """Return the shares once they pass `checks` consecutive checks, since a late recorder causes rebalancing."""
     right = 0
     deadline_s = time.monotonic() + _MAX_START_S
     while True:
@@ -73,7 +73,10 @@ async def _wait_until_divided(recorders: Sequence[_Recorder], profiles: _Profile
 
 
 async def _wait_for_usual_pace(recorders: Sequence[_Recorder]) -> None:
-    """Recorders that start together overload the machine, and poll less. If that stays so, `recorded` shows it."""
+    """Wait for the normal polling rate to resume.
+
+    Recorders that start together overload the machine and poll less often. If that persists, it shows in `recorded`.
+    """
     deadline_s = time.monotonic() + _MAX_START_S
     while time.monotonic() < deadline_s:
         shares = [await read_share(recorder.port) for recorder in recorders]
@@ -124,6 +127,6 @@ async def _measure(folder: Path, *, is_tiny: bool) -> list[Figure]:
 
 
 def measure(is_tiny: bool) -> list[Figure]:
-    """Return the cost per recorder, and that of NATS, for the same clusters on more and more recorders."""
+    """Measure the per-recorder and NATS cost of spreading the same clusters over a growing number of recorders."""
     with tempfile.TemporaryDirectory() as folder:
         return asyncio.run(_measure(Path(folder), is_tiny=is_tiny))

@@ -9,7 +9,7 @@ COLUMNS: Final = ("Benchmark", "Metric", "Value", "Baseline", "Target", "Result"
 
 
 def cells(name: str, figure: Figure) -> tuple[str, ...]:
-    """One for each of `COLUMNS`. `×` is times the peer's number."""
+    """Return one cell for each of `COLUMNS`. `×` marks a multiple of the peer's value."""
     peer = figure.peer
     return (
         name,
@@ -27,7 +27,7 @@ def _measured(figure: Figure) -> str:
 
 
 def amount(value: float, unit: str = "") -> str:
-    """Three digits, or all before the point."""
+    """Format a value to three significant digits, or as an integer if it is 100 or more."""
     number = spaced(value) if abs(value) >= 100 else f"{round(value, 3) + 0.0:.3g}"
     return f"{number} {unit}".rstrip()
 
@@ -40,12 +40,12 @@ def _target(figure: Figure) -> str:
 
 
 def narrowest(figures: Iterable[Figure]) -> Figure:
-    """The one that is furthest above its target, or nearest below it."""
+    """Return the figure with the worst result relative to its target."""
     return max(figures, key=lambda figure: -1.0 if figure.share is None else figure.share)
 
 
 def verdict(benchmarks: Mapping[str, Iterable[Figure]]) -> str:
-    """Return a sentence, and below it a Markdown list of all figures that fall short."""
+    """Return a summary line, followed by a Markdown list of any missed targets."""
     short = [
         f"- {figure.measure} (`{name}`): {_measured(figure)}, target {_target(figure)}"
         for name, figures in benchmarks.items()

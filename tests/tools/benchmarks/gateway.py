@@ -21,7 +21,7 @@ PATIENCE_S = 60.0
 
 @dataclass
 class Server:
-    """One child process."""
+    """A server subprocess."""
 
     lines: Lines
     host: str
@@ -29,22 +29,22 @@ class Server:
     token: str
 
     def send(self, command: str) -> None:
-        """Ask for something; `cpu_s` must be read for each."""
+        """Send a command. Call `cpu_s` once per command to consume the reply."""
         self.lines.send(command)
 
     def cpu_s(self) -> float:
-        """Wait until it is done; user and system time of the process so far."""
+        """Wait for the pending command to finish, and return the server's total user and system time."""
         return float(self.lines.read())
 
     def ask_cpu_s(self) -> float:
-        """The same, at once."""
+        """Query the server's total CPU time."""
         self.send("cpu")
         return self.cpu_s()
 
 
 @contextmanager
 def serving(kind: str) -> Iterator[Server]:
-    """Start a server: "gateway" (on asyncio's loop), "uvloop" (the same on that one) or "send_str"."""
+    """Start a server: "gateway" (on the asyncio loop), "uvloop" (the gateway on uvloop) or "send_str"."""
     with running("gateway_server", kind) as lines:
         url = lines.read()
         host, _, port = url.removeprefix("http://").partition(":")
@@ -58,7 +58,7 @@ def serving(kind: str) -> Iterator[Server]:
 
 @dataclass
 class Crowd:
-    """Clients that only read, and how many messages each has got."""
+    """A group of read-only clients, with a received message count for each."""
 
     server: Server
     size: int
@@ -86,17 +86,17 @@ class Crowd:
 
     @property
     def total(self) -> int:
-        """Messages that arrived, over all clients."""
+        """The number of messages received across all clients."""
         return sum(self.counts.values())
 
     def read_until(self, total: int) -> None:
-        """Read until so many have arrived in all, or for as long as is patient."""
+        """Read until `total` messages have arrived across all clients, or for at most `PATIENCE_S`."""
         until = time.monotonic() + PATIENCE_S
         while self.total < total and time.monotonic() < until:
             self._read(0.1)
 
     def read_for(self, seconds: float) -> None:
-        """Read for a while."""
+        """Read for the given duration."""
         until = time.monotonic() + seconds
         while (left := until - time.monotonic()) > 0:
             self._read(min(left, 0.1))
@@ -117,7 +117,7 @@ class Crowd:
 
 
 def connect(server: Server, receive_bytes: int = 0) -> socket.socket:
-    """Open a WebSocket by hand; the answer's head is read, what follows it is not."""
+    """Perform a WebSocket handshake on a raw socket, consuming only the response headers."""
     connection = socket.socket()
     if receive_bytes:
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, receive_bytes)
@@ -146,7 +146,7 @@ def fan_out(is_tiny: bool) -> list[Figure]:
 
 
 def cpu_per_delivery_us(kind: str, clients: int, messages: int) -> float:
-    """Of the server, in microseconds, with one message at a time."""
+    """Return the server's CPU time per delivery in microseconds, publishing one message at a time."""
     with serving(kind) as server, Crowd(server, clients) as crowd:
         before_s = server.ask_cpu_s()
         for number in range(1, messages + 1):
@@ -159,7 +159,7 @@ def cpu_per_delivery_us(kind: str, clients: int, messages: int) -> float:
 
 
 def loss(is_tiny: bool) -> list[Figure]:
-    """Return what a client that never reads costs the others."""
+    """Count the messages that other clients lose while one client never reads."""
     clients, messages = (2, 5) if is_tiny else (2_000, 100)
     with serving("gateway") as server, connect(server, receive_bytes=4096):
         server.send(f"pace 500 0.01 {0.01 if is_tiny else 1}")  # 10 MB fill its buffers and its queue

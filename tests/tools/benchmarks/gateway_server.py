@@ -30,7 +30,7 @@ class BurstCluster(SimulatedCluster):
     """A simulated cluster that does not run, and reports a peer change on request."""
 
     def listen(self, listener: Callable[[Notice], None]) -> None:
-        """Keep the listener."""
+        """Register the listener."""
         self._see = listener
 
     async def publish(self) -> None:
@@ -39,7 +39,7 @@ class BurstCluster(SimulatedCluster):
 
 
 async def serve_gateway() -> tuple[str, Publish]:
-    """Our hub and socket, without periodic messages. A slow reader is never given up."""
+    """Serve the real hub and WebSocket endpoint, without periodic messages. Slow readers are never disconnected."""
     cluster = BurstCluster(Simulation(seed=1, is_stable=True), now_ns=time.time_ns)
     accounts = FixedAccounts({Account("admin", AccountRole.ADMIN): PASSWORD})
     gateway = Gateway({"": cluster}, GatewayOptions(accounts, port=0))
@@ -48,7 +48,7 @@ async def serve_gateway() -> tuple[str, Publish]:
 
 
 async def serve_send_str() -> tuple[str, Publish]:
-    """What one writes first: a list of sockets and `send_str` to each."""
+    """Serve the naive baseline, which calls `send_str` on each socket in a list."""
     sockets: list[web.WebSocketResponse] = []
 
     async def serve(request: web.Request) -> web.WebSocketResponse:
@@ -79,7 +79,7 @@ async def serve_send_str() -> tuple[str, Publish]:
 
 
 async def follow(publish: Publish) -> None:
-    """Do what the lines on stdin say until it ends."""
+    """Execute commands from stdin until EOF."""
     loop = asyncio.get_running_loop()
     while line := await loop.run_in_executor(None, sys.stdin.readline):
         match line.split():

@@ -13,7 +13,7 @@ MAX_HOURS: Final = 73
 
 
 def measure(is_tiny: bool) -> list[Figure]:
-    """Return the leak with lowered limits, and where the memory ends with the usual ones."""
+    """Measure the leak rate with reduced limits, and the memory plateau with the default limits."""
     return [*leak(is_tiny), *plateau(is_tiny)]
 
 
@@ -27,7 +27,7 @@ def plateau(is_tiny: bool) -> list[Figure]:
 
 
 def leak(is_tiny: bool) -> list[Figure]:
-    """Run the demo fifty times as fast, and return what the last quarter of the time adds."""
+    """Run the demo at 50x speed, and return the memory growth rate over the last quarter of the run."""
     samples = np.array(json.loads(output("hours_client", str(0.01 if is_tiny else HOURS), "8" if is_tiny else "96")))
     # What fills up at first, such as the log in memory and Python's own pools, is not a leak.
     hours, own_mib = samples[len(samples) * 3 // 4 :].T

@@ -27,7 +27,7 @@ KEPT_SAMPLES: Final = 600
 
 
 async def measure(window: MainWindow, host: WindowHost, hours: float, count: int) -> list[tuple[float, float]]:
-    """Return `count` samples of the demo's time in hours, and the memory of this process in MiB."""
+    """Return `count` samples of `(demo time in hours, process memory in MiB)`."""
     # What memory keeps of the latest events and samples is full within the first hour, and not only after days.
     vars(monitor).update(DEFAULT_CAPACITY=KEPT_EVENTS, _JOURNALED_BYTES=KEPT_BYTES)
     EventCache.__init__.__defaults__ = (KEPT_BYTES,)  # those of the timeline

@@ -21,7 +21,7 @@ from tests.tools.benchmarks.figure import Figure
 
 SECONDS: Final = 30
 SETTLED_S: Final = 70
-"""In its first minute, the window counts the seconds for which the cluster has been healthy, and draws each."""
+"""Warm-up time. For the first minute, the window redraws the cluster's healthy duration every second."""
 SCREEN: Final = {"name": "idle", "x": 0, "y": 0, "width": 1440, "height": 900, "logicalDpi": 96, "dpr": 1}
 
 WINDOW: Final = """
@@ -56,7 +56,7 @@ sys.exit(main(arguments))
 
 
 def measure(is_tiny: bool) -> list[Figure]:
-    """Shares of one core, over `SECONDS` each."""
+    """Measure each scenario's CPU usage over `SECONDS`, as a percentage of one core."""
     times_s = (0, 1) if is_tiny else (SETTLED_S, SECONDS)
     with _served_cluster() as healthy, _served_cluster() as degraded, ThreadPoolExecutor() as pool:
         asyncio.run(DemoClient(degraded[0], "admin", "admin123").fault({"fault": "stop", "node": "node3"}))
@@ -84,7 +84,7 @@ def _served_cluster() -> Iterator[list[str]]:
 
 
 def _share(settled_s: int, seconds: int, arguments: Sequence[str]) -> float:
-    """Return the share of one core that a window with these arguments uses."""
+    """Run the GUI with these arguments and return its CPU usage as a fraction of one core."""
     with tempfile.TemporaryDirectory() as folder:
         screens = Path(folder, "screens.json")
         screens.write_text(json.dumps({"screens": [SCREEN]}))

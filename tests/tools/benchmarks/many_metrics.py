@@ -33,7 +33,7 @@ from tests.tools.benchmarks.figure import Figure, Peer
 from tests.tools.benchmarks.process import output, own_mib
 
 PERIODS: Final = 1_440
-"""Two hours, with one message of metrics every 5 s."""
+"""Two hours, at one metrics message every 5 s."""
 
 
 def measure(is_tiny: bool) -> list[Figure]:

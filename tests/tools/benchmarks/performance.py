@@ -107,7 +107,7 @@ METHODS: Final = {
 
 @dataclass(frozen=True)
 class Bar:
-    """One line of a chart."""
+    """One bar in a chart."""
 
     measure: str
     share: float
@@ -158,7 +158,7 @@ def _measured(results: Results) -> Iterator[str]:
 
 
 def targets_chart(results: Results) -> str:
-    """Return a chart of each benchmark in per cent of its target."""
+    """Return a chart of each benchmark as a percentage of its target."""
     bars = []
     for result in results.values():
         figure = narrowest(result.figures)
@@ -170,7 +170,7 @@ def targets_chart(results: Results) -> str:
 
 
 def peers_chart(results: Results) -> str:
-    """Return a chart of our time in per cent of the other library's."""
+    """Return a chart of our time as a percentage of the other library's."""
     bars = []
     for result in results.values():
         for figure in result.figures:

@@ -12,19 +12,19 @@ ROOT: Final = Path(__file__).parents[3]
 
 
 class Lines:
-    """How one speaks with such a process."""
+    """A line-based channel to a subprocess."""
 
     def __init__(self, to: IO[str], of: IO[str]) -> None:
         self._to = to
         self._of = of
 
     def send(self, line: str) -> None:
-        """Returns at once."""
+        """Send a line without waiting for a reply."""
         self._to.write(f"{line}\n")
         self._to.flush()
 
     def read(self) -> str:
-        """Wait for a line. Raises `EOFError` where the process ended instead."""
+        """Wait for a line. Raise `EOFError` if the process exits first."""
         if not (line := self._of.readline()):
             raise EOFError("a process of the benchmark ended early")
         return line.rstrip("\n")
@@ -32,7 +32,7 @@ class Lines:
 
 @contextmanager
 def running(module: str, *arguments: str) -> Iterator[Lines]:
-    """`tests.tools.benchmarks.MODULE` as a process, until the block ends."""
+    """Run `tests.tools.benchmarks.MODULE` as a subprocess for the duration of the block."""
     with subprocess.Popen(
         _command(module, arguments), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, cwd=ROOT
     ) as process:
@@ -45,7 +45,7 @@ def running(module: str, *arguments: str) -> Iterator[Lines]:
 
 
 def output(module: str, *arguments: str) -> str:
-    """Run it to its end; gives what it printed. Raises `CalledProcessError` where it failed."""
+    """Run a benchmark module to completion and return its stdout. Raise `CalledProcessError` on failure."""
     command = _command(module, arguments)
     return subprocess.run(command, stdout=subprocess.PIPE, text=True, cwd=ROOT, timeout=3_600, check=True).stdout
 
@@ -55,17 +55,17 @@ def _command(module: str, arguments: tuple[str, ...]) -> list[str]:
 
 
 def own_mib() -> float:
-    """What this process holds without the pages of files, which the system can drop at any time."""
+    """Return this process's RSS in MiB, excluding file-backed pages, which the kernel can evict at any time."""
     status = Path("/proc/self/status").read_text()
     return int(status.partition("RssAnon:")[2].split()[0]) / 1024
 
 
 def resident_mib(pid: int) -> float:
-    """Return what a process holds in memory, with the pages of files."""
+    """Return a process's RSS in MiB, including file-backed pages."""
     status = Path(f"/proc/{pid}/status").read_text()
     return int(status.partition("VmRSS:")[2].split()[0]) / 1024
 
 
 def cpu_s(pid: int) -> float:
-    """Return the processor time of a process, in user and system mode, far more exactly than /proc/PID/stat."""
+    """Return a process's user and system CPU time, with much higher resolution than /proc/PID/stat."""
     return time.clock_gettime((~pid << 3) | 2)  # the clock that clock_getcpuclockid(3) returns on Linux

@@ -19,7 +19,7 @@ ROUNDS: Final = 3
 
 
 def measure(is_tiny: bool) -> list[Figure]:
-    """Return the best of some runs of each, in turn with starts of the window without a recording."""
+    """Return each operation's best time over several rounds, interleaved with plain GUI startups as a baseline."""
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         path = week_journals(folder, is_tiny=is_tiny) / "week"

@@ -16,7 +16,7 @@ FILE: Final = Path(__file__).with_name("results.json")
 
 
 class BenchmarkResult(msgspec.Struct, frozen=True):
-    """The figures of one benchmark, when they were measured (UTC), and on what."""
+    """One benchmark's figures, with the date (UTC) and environment of the run."""
 
     date: str
     cores: int
@@ -26,22 +26,22 @@ class BenchmarkResult(msgspec.Struct, frozen=True):
 
 
 Results = dict[str, BenchmarkResult]
-"""By the name of the benchmark."""
+"""Results keyed by benchmark name."""
 
 
 def measured_now(figures: list[Figure]) -> BenchmarkResult:
-    """On this machine, of which nothing else is kept."""
+    """Tag figures with today's date, the core count, and the Python and Qt versions. No other host data is stored."""
     today = datetime.now(UTC).date().isoformat()
     return BenchmarkResult(today, os.cpu_count() or 1, platform.python_version(), qVersion(), tuple(figures))
 
 
 def load() -> Results:
-    """Those that are kept."""
+    """Load the saved results."""
     return msgspec.json.decode(FILE.read_bytes(), type=Results) if FILE.exists() else {}
 
 
 def save(results: Results) -> None:
-    """Replace the kept results of these benchmarks."""
+    """Overwrite the saved results for these benchmarks."""
     text = msgspec.json.encode(load() | results)
     # More digits than that are noise, in every comparison of two versions of the file.
     short = json.loads(text, parse_float=lambda number: float(f"{float(number):.6g}"))

@@ -90,7 +90,7 @@ DEMO = ("--demo",)
 
 
 def measure(is_tiny: bool) -> list[Figure]:
-    """Median of five starts of each, in turn, after one that leaves compiled modules behind, as installing does."""
+    """Return the medians of five interleaved starts, after a warm-up that caches bytecode as installation would."""
     if not is_tiny:
         _start(OURS, *DEMO)
     bare: list[float] = []

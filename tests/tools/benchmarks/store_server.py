@@ -17,7 +17,7 @@ SENDS_A_SECOND = 100
 
 
 def spec_message(number: int) -> str:
-    """The guide's eight messages that carry data, in turn, with a commit index that grows and one term for all."""
+    """Cycle through the guide's eight data messages, with an increasing commit index and a constant term."""
     bodies = (
         (
             "status",
@@ -54,14 +54,14 @@ def spec_message(number: int) -> str:
 
 
 def frame(text: str) -> bytes:
-    """One unmasked text frame of less than 64 KiB (RFC 6455 §5.2)."""
+    """Encode an unmasked text frame of less than 64 KiB (RFC 6455 §5.2)."""
     payload = text.encode()
     size = len(payload)
     return (bytes((0x81, size)) if size < 126 else b"\x81\x7e" + size.to_bytes(2, "big")) + payload
 
 
 def shake_hands(connection: socket.socket) -> None:
-    """Answer the upgrade."""
+    """Complete the WebSocket handshake."""
     request = b""
     while b"\r\n\r\n" not in request:
         request += connection.recv(4096)
@@ -76,7 +76,7 @@ def shake_hands(connection: socket.socket) -> None:
 
 
 def main() -> None:
-    """Serve one client, and end with stdin."""
+    """Serve one client until stdin is closed."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         print(listener.getsockname()[1], flush=True)
         connection, _ = listener.accept()

@@ -16,7 +16,7 @@ from tests.support.long_history import ClusterActivity, record_days
 from tests.tools.benchmarks.process import ROOT
 
 _REUSED_S: Final = 3 * 3_600
-"""For this long, the whole night of elections stays within the last 12 hours."""
+"""Maximum age of cached journals, so that the whole night of elections stays within the last 12 hours."""
 
 
 def hour_length_s(*, is_tiny: bool) -> int:
@@ -60,7 +60,7 @@ def _record_all(folder: Path, hour_s: int) -> None:
 
 
 def _record_run(path: Path, moods: Sequence[ClusterActivity], end_s: int, hour_s: int) -> None:
-    """Append a run with one hour per mood, and show the progress."""
+    """Append a run with one hour for each activity in `moods`, and show progress."""
     print(f"Recording {len(moods)} h into {path} …", file=sys.stderr)
     progress = ProgressLine(sys.stderr)
 

@@ -25,7 +25,7 @@ Measure = Callable[[MainWindow, WindowHost], Awaitable[object]]
 
 
 def measure_program(folder: Path, options: DemoOptions, measure: Measure) -> int:
-    """Open a window, measure, close it, and print what was found as a line of JSON; gives the exit code."""
+    """Run `measure` in a new window, print its result as one line of JSON, and return the exit code."""
     tune()
     app = QApplication(["helios-desktop"])
     load_fonts()

@@ -15,7 +15,7 @@ FLOOD_HZ: Final = 5_000
 
 
 class Found(msgspec.Struct, frozen=True):
-    """What the window's process prints after one run."""
+    """Measurements printed by the GUI process after a run."""
 
     clicks_s: Sequence[float]
     took_s: float
@@ -23,7 +23,7 @@ class Found(msgspec.Struct, frozen=True):
 
 
 def measure(is_tiny: bool) -> list[Figure]:
-    """Send messages at `RATE_HZ`, and to another window at `FLOOD_HZ`."""
+    """Send messages to one window at `RATE_HZ`, then to another at `FLOOD_HZ`."""
     results, sent_s = _run(200 if is_tiny else RATE_HZ * SECONDS, RATE_HZ)
     flood_results, _sent_s = _run(200 if is_tiny else FLOOD_HZ * SECONDS, FLOOD_HZ)
     at = f"window at {spaced(RATE_HZ)} messages/s"
@@ -39,7 +39,7 @@ def measure(is_tiny: bool) -> list[Figure]:
 
 
 def _run(messages: int, rate_hz: int) -> tuple[Found, float]:
-    """Return what the window found, and in how many seconds everything was sent."""
+    """Return the GUI's measurements and the time taken to send all messages, in seconds."""
     with (
         tempfile.TemporaryDirectory() as folder,
         running("store_server") as server,

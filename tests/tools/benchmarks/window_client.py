@@ -31,7 +31,7 @@ SETTLE_S: Final = 1.0
 
 
 class Watcher(QObject):
-    """Notes how long clicks took to be answered and seen."""
+    """Measures click-to-repaint latency."""
 
     def __init__(self, window: MainWindow) -> None:
         super().__init__(window)
@@ -46,7 +46,7 @@ class Watcher(QObject):
             button.clicked.connect(self._answer)
 
     def eventFilter(self, _watched: QObject, event: QEvent) -> bool:  # noqa: N802 - Qt's own name
-        """Qt's: the window asks for its pixels."""
+        """Record the latency at the first repaint request after a click is handled."""
         if event.type() == QEvent.Type.UpdateRequest and self._is_answered and self._clicked_at is not None:
             self.answers.append(time.perf_counter() - self._clicked_at)
             self._clicked_at = None
@@ -54,7 +54,7 @@ class Watcher(QObject):
         return False
 
     def click(self) -> None:
-        """Called from another thread, as the system's events come from elsewhere."""
+        """Post a click. Called from another thread, since real input also originates outside the GUI thread."""
         if self._clicked_at is not None:
             return
         self._clicks += 1
@@ -73,7 +73,7 @@ class Watcher(QObject):
 
 
 async def measure(window: MainWindow, host: WindowHost, port: int, messages: int) -> dict[str, object]:
-    """Watch until all messages came and are on the disk."""
+    """Monitor the gateway until all messages are received and written to disk."""
     watcher = Watcher(window)
     target = ClusterConfig("bench", (Address("http", "127.0.0.1", port),), Credentials(token="bench"))
     await host.connect(target)

@@ -60,7 +60,7 @@ async def _run_inside(options: argparse.Namespace) -> list[RoundResult]:
 
 
 def _run_setup(options: argparse.Namespace, number: int) -> list[RoundResult]:
-    """Run one set-up, and print its rounds. Return none if it broke down."""
+    """Run one set-up and print its rounds. Return an empty list if it crashed."""
     folder = Path(tempfile.mkdtemp(prefix=f"helios-chaos-{options.seed}-{number}-"))
     command = [sys.executable, "-m", "tests.tools.chaos", *sys.argv[1:], f"--first={number}", f"--inside={folder}"]
     print(f"set-up {number}: follow it in {folder / 'timeline'}", flush=True)
@@ -116,7 +116,7 @@ def _print_summary(results: Sequence[RoundResult]) -> None:
 
 
 def main() -> int:
-    """Run all set-ups, and return 0 if all rounds were good."""
+    """Run all set-ups, and return 0 if every round passed."""
     options = _parse()
     if options.inside:
         subprocess.run(["ip", "link", "set", "lo", "up"], check=True)

@@ -12,13 +12,13 @@ CLUSTER_FAULTS: Final = (
     *("kill both followers", "freeze the leader and a follower"),
 )
 TOTAL_FAULT: Final = "kill all members"
-"""A gateway that joins meanwhile does not even learn who the members are."""
+"""A total outage, during which a joining gateway cannot even discover the members."""
 _GATEWAY_FAULTS: Final = ("gateway killed", "gateway stopped", "gateway frozen", "gateway restarted")
 _NATS_FAULTS: Final = ("nats killed", "nats frozen", "nats wiped", "nats down at a start")
 JOIN: Final = "gateway pair joins"
-"""Two join while the clusters are broken, some of them wholly. Soon after its repair, each fault is made again."""
+"""Two gateways join during cluster faults, some of them total outages. Each fault recurs soon after its repair."""
 MEMBERSHIP_CHANGES: Final = ("gateway added", "gateway replaced", JOIN)
-"""A new gateway joins and later leaves for good; or one leaves for good, and later a new gateway joins."""
+"""Faults in which a new gateway joins and later leaves permanently, or a gateway leaves and is later replaced."""
 RECORDER_FAULTS: Final = (
     *(*WEBHOOK_FAULTS, *_GATEWAY_FAULTS, *MEMBERSHIP_CHANGES, *_NATS_FAULTS),
     *("disk full", "clock ahead", "clock back"),
@@ -26,7 +26,7 @@ RECORDER_FAULTS: Final = (
 
 
 class Moment(IntEnum):
-    """How far a wave has come, for all its clusters."""
+    """The stage that all clusters in a wave have reached."""
 
     CALM = 0
     BROKEN = 1
@@ -36,9 +36,10 @@ class Moment(IntEnum):
 
 @dataclass(frozen=True)
 class RecorderFault:
-    """A fault that begins and ends some seconds after a moment.
+    """A fault whose start and end are each offset from a `Moment` by some seconds.
 
-    target: the gateways that it hits: "holder" (of most leases), "another" or "all"; or "one" or "all" NATS servers
+    Attributes:
+        target: The affected gateways: "holder" (of the most leases), "another" or "all". For NATS, "one" or "all".
     """
 
     kind: str
@@ -50,7 +51,7 @@ class RecorderFault:
 
     @property
     def label(self) -> str:
-        """The kind, with the target if it has a choice."""
+        """The fault kind, with its target if more than one is possible."""
         return self.kind if self.kind in (*WEBHOOK_FAULTS, *MEMBERSHIP_CHANGES) else f"{self.kind} ({self.target})"
 
     def __str__(self) -> str:
@@ -60,9 +61,12 @@ class RecorderFault:
 
 @dataclass(frozen=True)
 class ClusterPlan:
-    """The fault of one cluster, its delay after the calm, and that of its repair after all faults were noticed.
+    """One cluster's fault schedule.
 
-    relapse_s: how long after the repair the same members fail again; None if they do not
+    Attributes:
+        begin_s: Delay from `Moment.CALM` to the fault.
+        repair_s: Delay from the detection of all faults to the repair.
+        relapse_s: Delay from the repair until the same members fail again, or None for no relapse.
     """
 
     kind: str
@@ -74,14 +78,14 @@ class ClusterPlan:
 
 @dataclass(frozen=True)
 class Wave:
-    """One round for each cluster, all under the same faults of the recorder."""
+    """One round per cluster, all under the same recorder faults."""
 
     clusters: tuple[ClusterPlan, ...]
     recorder: tuple[RecorderFault, ...]
 
 
 def plan_waves(seed: int, turns: range, gateways: int, clusters: int, only: str = "") -> list[Wave]:
-    """Return the waves with these numbers. `only` names the faults of the recorder, separated by commas."""
+    """Return the waves numbered by `turns`. `only` is a comma-separated list of recorder faults to use."""
     # Each kind comes up in turn, with each number of gateways. The second fault is random.
     possible = [kind for kind in RECORDER_FAULTS if gateways > 1 or kind not in MEMBERSHIP_CHANGES]
     kinds = random.Random(f"{seed} {gateways}").sample(possible, len(possible))

@@ -16,14 +16,16 @@ from aiohttp import web
 
 WEBHOOK_FAULTS: Final = ("webhook down", "webhook 500", "webhook 404", "webhook hangs", "webhook loses responses")
 _REACTION_S: Final = 3.0
-"""A heartbeat can be on its way when a notification is rejected."""
+"""Grace period, since a heartbeat may be in flight when a notification is rejected."""
 
 
 @dataclass
 class ClusterFault:
-    """What was done to a cluster. Times are monotonic seconds; `repaired_s` is when the repair began.
+    """A fault injected into a cluster. Times are monotonic seconds.
 
-    relapse: the same fault again, soon after the repair
+    Attributes:
+        repaired_s: When the repair began.
+        relapse: A recurrence of the fault soon after the repair.
     """
 
     cluster: str
@@ -34,7 +36,7 @@ class ClusterFault:
     relapse: "ClusterFault | None" = None
 
     def is_announced(self, arrivals: Sequence["Arrival"]) -> bool:
-        """Return whether an alert about it has arrived before its repair, and is no duplicate of an earlier one."""
+        """Return whether an alert for this fault arrived before the repair, ignoring duplicates of earlier alerts."""
         earlier = {arrival.stage for arrival in arrivals if arrival.at_s <= self.began_s}
         timely = (arrival for arrival in arrivals if arrival.at_s < self.repaired_s)
         return any(arrival.announces(self) and arrival.stage not in earlier for arrival in timely)
@@ -42,10 +44,11 @@ class ClusterFault:
 
 @dataclass(frozen=True)
 class Arrival:
-    """One attempt to deliver a notification.
+    """A notification delivery attempt.
 
-    sender:  one run of one gateway
-    outcome: "accepted", or the fault that it met
+    Attributes:
+        sender: Identifies one run of one gateway.
+        outcome: "accepted", or the webhook fault that the attempt hit.
     """
 
     at_s: float
@@ -60,16 +63,19 @@ class Arrival:
 
     @property
     def is_delivered(self) -> bool:
-        """Whether somebody was woken up, whatever the sender believes."""
+        """Whether the notification reached its recipient, even if the sender saw a failure."""
         return self.outcome in {"accepted", "webhook loses responses"}
 
     @property
     def stage(self) -> tuple[str, str, str, int]:
-        """What a duplicate has in common with its original."""
+        """The deduplication key."""
         return self.id, self.status, self.severity, self.repeat
 
     def announces(self, fault: ClusterFault) -> bool:
-        """Return whether this is an alert about the fault. Later clauses name other members, like the new leader."""
+        """Return whether this is an alert for the fault.
+
+        Only the summary's first clause counts, since later clauses name other members, such as the new leader.
+        """
         words = re.findall(r"\w+", re.split(r"[.;] ", self.summary)[0])
         is_named = any(member in words for member in fault.members)
         return is_named and self.status == "active" and self.cluster == fault.cluster and self.at_s > fault.began_s
@@ -77,11 +83,13 @@ class Arrival:
 
 @dataclass(frozen=True)
 class Verdict:
-    """What arrived about one fault.
+    """Notification delivery results for one fault.
 
-    alert_s, end_s:  from the fault until its first alert, and from the repair until its last end; None if missing
-    late_duplicates: those of the duplicates that said "active" after the end
-    other_ids:       further alerts about the same fault, which a receiver cannot recognize as duplicates
+    Attributes:
+        alert_s: Time from the fault to its first alert, or None if missing.
+        end_s: Time from the repair to its last resolution, or None if missing.
+        late_duplicates: Duplicates with status "active" that arrived after the resolution.
+        other_ids: Additional alerts for the same fault, which a receiver cannot deduplicate.
     """
 
     alert_s: float | None
@@ -94,7 +102,7 @@ class Verdict:
 
 
 def judge(fault: ClusterFault, arrivals: Sequence[Arrival]) -> Verdict:
-    """Compare a fault with all attempts for the alerts of its cluster that first appeared in its round."""
+    """Check a fault against all delivery attempts for its cluster's alerts that first appeared in its round."""
     deliveries = [arrival for arrival in arrivals if arrival.is_delivered]
     alerts = [arrival for arrival in deliveries if arrival.announces(fault)]
     alert_ids = {arrival.id for arrival in alerts}
@@ -129,7 +137,7 @@ def judge(fault: ClusterFault, arrivals: Sequence[Arrival]) -> Verdict:
 
 
 def failing_periods(arrivals: Sequence[Arrival]) -> Iterator[tuple[str, float, float]]:
-    """Yield a sender and two times between which it knew that it could not deliver, and so owed no heartbeat."""
+    """Yield `(sender, start, end)` for periods when a sender knew delivery was failing, so no heartbeat was due."""
     attempts = defaultdict[tuple[str, str], list[Arrival]](list)
     for arrival in arrivals:
         attempts[arrival.sender, arrival.cluster].append(arrival)
@@ -142,9 +150,10 @@ def failing_periods(arrivals: Sequence[Arrival]) -> Iterator[tuple[str, float, f
 
 
 class Receiver:
-    """Takes notifications at `http://127.0.0.1:PORT/SENDER`, and heartbeats likewise at a port that always works.
+    """Receives notifications at `http://127.0.0.1:PORT/SENDER`, and heartbeats on a second port that never fails.
 
-    heartbeats: their senders and times
+    Attributes:
+        heartbeats: The sender and time of each heartbeat.
     """
 
     def __init__(self, port: int, heartbeat_port: int) -> None:
@@ -163,7 +172,7 @@ class Receiver:
             await web.TCPSite(runner, "127.0.0.1", port).start()
 
     async def set_fault(self, fault: str) -> None:
-        """Begin one of `WEBHOOK_FAULTS`, or end it with an empty text."""
+        """Activate one of `WEBHOOK_FAULTS`, or clear the fault with an empty string."""
         before, self.fault = self.fault, fault
         if fault == "webhook down":
             for site in self._webhook.sites:

@@ -27,25 +27,26 @@ from tests.tools.chaos.receiver import WEBHOOK_FAULTS, ClusterFault, Receiver, V
 from tests.tools.chaos.unwatched import CLOCK_ERROR_HOURS, MAX_UNWATCHED_S, Period, longest_unwatched_s, response_times
 
 OBSERVED_S: Final = 30.0
-"""A fault deserves an alert if it has lasted this long since a gateway, NATS or a clock was last touched."""
+"""An alert is expected once a fault has lasted this long since the last disruption of a gateway, NATS or a clock."""
 PATIENCE_S: Final = 210.0
-"""How long to wait for anything. An end can take 90 s, its retry 45 s, and the next heartbeat another 60 s."""
+"""Timeout for all waits. A resolution can take 90 s, its retry 45 s, and the next heartbeat another 60 s."""
 _TAKE_OVER_S: Final = 25.0
-"""By then, a gateway that has joined has its leases, and its predecessors have let go."""
+"""Time for a new gateway to acquire its leases, and for its predecessors to hand over."""
 _NO_RESPONSE: Final = "no response"
 _QUIET_S: Final = 6.0
 _SILENT_S: Final = 2 * OBSERVED_S
-"""How long a second fault lasts if it is not announced."""
+"""Duration of a recurring fault if no alert arrives for it."""
 _ETCD_OPTIONS: Final = ("--heartbeat-interval=200", "--election-timeout=2000", "--unsafe-no-fsync")
-"""Many clusters share few cores and one disk."""
+"""Relaxed timeouts and no fsync, because many clusters share a few cores and one disk."""
 
 
 @dataclass(frozen=True)
 class RoundResult:
-    """One fault of one cluster.
+    """The result of one fault in one cluster.
 
-    failing_s:   how long senders provably could not deliver for this cluster, and were checked for heartbeats
-    unwatched_s: the longest time in which no gateway recorded a response of this cluster
+    Attributes:
+        failing_s: Duration of this cluster's known delivery failures, during which heartbeats were checked.
+        unwatched_s: The longest period in which no gateway recorded a response from this cluster.
     """
 
     gateways: int
@@ -57,7 +58,7 @@ class RoundResult:
 
 
 class AlertingGateway(ServerProcess):
-    """A gateway with a small disk and a clock of its own. Each of its runs has its own path at the receiver."""
+    """A gateway with its own small disk and clock. Each run uses a different URL path on the receiver."""
 
     def __init__(self, name: str, folder: Path, receiver: Receiver, *, forgets: bool) -> None:
         home = folder / name
@@ -77,7 +78,7 @@ class AlertingGateway(ServerProcess):
     def configure(
         self, clusters: Mapping[str, Cluster], nats: Sequence[NatsServer], accounts: Path, period_s: int
     ) -> None:
-        """Say what to observe."""
+        """Write the gateway's configuration and the profiles of the clusters to monitor."""
         profiles = ""
         for name, cluster in clusters.items():
             addresses = [f"etcd://127.0.0.1:{member.port}" for member in cluster.members.values()]
@@ -96,7 +97,7 @@ class AlertingGateway(ServerProcess):
 
     @property
     def sender(self) -> str:
-        """The name of the present run."""
+        """The name of the current run."""
         return f"{self.name}-run{self._runs}"
 
     def start(self) -> None:
@@ -111,19 +112,19 @@ class AlertingGateway(ServerProcess):
         super().start()
 
     def set_clock(self, hours: int) -> None:
-        """Set the wall clock, relative to the right time."""
+        """Offset the gateway's wall clock from the real time."""
         with (self._folder / "clock").open("r+b") as file:
             file.write(hours.to_bytes(1, signed=True))
 
     def resize_disk(self, *, is_full: bool) -> None:
-        """Shrink the disk to what is used, or give it its size back. Shrinking fails if a file grows meanwhile."""
+        """Shrink the disk to its used size, or restore it. Shrinking fails if a file grows concurrently."""
         self.full_since_s = min(self.full_since_s, time.monotonic()) if is_full else math.inf
         size = shutil.disk_usage(self.disk).used if is_full else "4g"
         command = ["mount", "--options-mode=ignore", "-o", f"remount,size={size}", str(self.disk)]
         subprocess.run(command, check=not is_full, capture_output=True)
 
     async def readiness(self) -> str:
-        """Return why the gateway is not ready; an empty text if it is."""
+        """Return why the gateway is not ready, or "" if it is ready."""
         try:
             async with (
                 asyncio.timeout(PATIENCE_S),
@@ -158,9 +159,10 @@ def _nats_servers(folder: Path, count: int) -> list[NatsServer]:
 
 
 class ChaosSetup:
-    """Plays waves of faults.
+    """Runs waves of faults.
 
-    forgets: delete the notification logs before each start of a gateway, which must make rounds fail
+    Args:
+        forgets: Delete the notification logs before each gateway start, which must cause rounds to fail.
     """
 
     def __init__(self, folder: Path, waves: Sequence[Wave], gateways: int, period_s: int, *, forgets: bool) -> None:
@@ -180,13 +182,13 @@ class ChaosSetup:
         self._gateways: list[AlertingGateway] = []
         self._departed: list[AlertingGateway] = []
         self._excused: list[Period] = []
-        """When no journal can have responses."""
+        """Periods in which no journal can contain responses."""
         self._touched_s = 0.0
         self._have_joined = asyncio.Event()
         self._timeline: list[tuple[float, str]] = []
 
     async def run(self) -> list[RoundResult]:
-        """Play all waves, and return the result of each round. Raises `TimeoutError` if a server does not start."""
+        """Run all waves, and return the result of each round. Raises `TimeoutError` if a server does not start."""
         try:
             await self._start()
             wave_runs = [(wave, time.monotonic(), *await self._play(wave)) for wave in self._waves]
@@ -245,7 +247,7 @@ class ChaosSetup:
             raise TimeoutError("\n".join(["The set-up did not become calm. Is the machine overloaded?", *errors]))
 
     async def _play(self, wave: Wave) -> tuple[list[ClusterFault], list[str]]:
-        """Return the faults of the clusters, and what was wrong with the gateways afterwards."""
+        """Run a wave, and return its cluster faults and any gateway problems that remain afterwards."""
         moments = {moment: asyncio.Event() for moment in Moment}
         shares = {gateway: await read_share(gateway.port) for gateway in self._gateways}
         holder = max(shares, key=lambda gateway: len(share.alerting) if (share := shares[gateway]) else 0)
@@ -318,7 +320,10 @@ class ChaosSetup:
             await self._repair(relapse, replace(plan, relapse_s=None))
 
     async def _settle(self, faults: Sequence[ClusterFault] = (), *, needs_heartbeats: bool = False) -> list[str]:
-        """Wait until all alerts have arrived and ended, and the gateways are ready and divided. Return why not."""
+        """Wait until all alerts are delivered and resolved, the gateways are ready, and the clusters are distributed.
+
+        Return any remaining problems.
+        """
         busy_s = time.monotonic()
 
         async def problems() -> list[str]:

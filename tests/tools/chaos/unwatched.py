@@ -12,12 +12,12 @@ from helios_protocol.timestamps import NS
 
 MAX_UNWATCHED_S: Final = 10.0
 CLOCK_ERROR_HOURS: Final = 5
-"""A wrong clock is off by this much. A set-up must take less than half of it, so that the error can be removed."""
+"""Injected clock skew. A set-up must finish in less than half this time, so that the skew can be removed."""
 Period = tuple[float, float]
 
 
 def response_times(journal: Path, wall_s: float, monotonic_s: float) -> Iterator[float]:
-    """Yield when members responded, in monotonic seconds. The arguments are the present time by both right clocks."""
+    """Yield member response timestamps in monotonic seconds. `wall_s` and `monotonic_s` are the true current time."""
     with JournalReader(journal) as reader:
         for _number, observation in reader.observations():
             if observation.kind is Kind.REST:
@@ -25,7 +25,7 @@ def response_times(journal: Path, wall_s: float, monotonic_s: float) -> Iterator
 
 
 def longest_unwatched_s(times_s: Iterable[float], period: Period, excused: Sequence[Period]) -> float:
-    """Return the longest pause between responses that reaches into `period`, without its excused parts."""
+    """Return the longest gap between responses that overlaps `period`, not counting `excused` periods."""
     times = sorted(times_s)
     boundaries = [min([period[0], *times]), *times, max([period[1], *times])]
     pauses = (pause for pause in pairwise(boundaries) if pause[1] > period[0] and pause[0] < period[1])

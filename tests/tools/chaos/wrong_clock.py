@@ -1,7 +1,7 @@
 """Run `helios-gateway` with a wall clock controlled by another process: `wrong_clock.py FILE OPTIONS`.
 
-The first byte of the file is the error in hours, signed. The product gets each time that it records or compares from
-these two functions. libfaketime is no alternative: it breaks `time.sleep`, and starves a process with threads.
+The file's first byte is the signed offset in hours. Every timestamp that the product records or compares comes from the
+two patched functions. libfaketime is not an option: it breaks `time.sleep` and starves multithreaded processes.
 """
 
 import mmap

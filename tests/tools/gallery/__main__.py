@@ -25,7 +25,7 @@ FOLDER: Final = Path("build/gallery")
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Take all, or those of one scale."""
+    """Take the screenshots at all scales, or at the requested scale."""
     parser = argparse.ArgumentParser("python -m tests.tools gallery", description="Draws each panel in each state.")
     parser.add_argument("--scale", type=int, help="take those of this scale only, and print them as JSON")
     parser.add_argument("--states", nargs="*", default=[], help="only these")

@@ -27,7 +27,7 @@ _BY_TAB: Final = Qt.FocusPolicy.TabFocus.value
 
 
 def nameless(root: QWidget) -> list[str]:
-    """A sentence for everything in the accessibility tree that takes the focus, but has no name or no role."""
+    """Return an error for each focusable item in the accessibility tree that lacks a name or role."""
     return sorted(set(_nameless(QAccessible.queryAccessibleInterface(root))))
 
 
@@ -50,7 +50,7 @@ def _nameless(interface: QAccessibleInterface) -> Iterator[str]:
 
 
 def unreachable(root: QWidget) -> list[str]:
-    """A sentence for each control that no key leads to."""
+    """Return an error for each control that is unreachable by keyboard."""
     problems = []
     for widget in shown_in(root):
         if not (_is_control(widget) and widget.isEnabled()) or _is_part(widget):
@@ -61,7 +61,7 @@ def unreachable(root: QWidget) -> list[str]:
 
 
 def disordered(root: QWidget) -> list[str]:
-    """A sentence for each step of Tab that goes back up, or to the left, within one panel or dialog."""
+    """Return an error for each Tab step that moves focus back up or left within a panel or dialog."""
     problems = []
     for first, other in pairwise(stops(root)):
         if _panel_of(first) is not _panel_of(other):
@@ -78,7 +78,7 @@ def disordered(root: QWidget) -> list[str]:
 
 
 def stops(root: QWidget) -> list[QWidget]:
-    """Where Tab stops within `root`, in its order."""
+    """Return the tab stops within `root`, in focus order."""
     window = root.window()
     if isinstance(window, MainWindow):
         in_order = tab_stops(window.parts)
@@ -101,7 +101,10 @@ def _is_control(widget: QWidget) -> bool:
 
 
 def _is_part(widget: QWidget) -> bool:
-    """Parts of one control speak through it: the field of a box, the corner of a table, the cross in a search."""
+    """Return whether a widget is internal to a control that represents it for accessibility.
+
+    Examples are a combo box's text field, a table's corner button and a search field's clear button.
+    """
     parent = widget.parentWidget()
     if isinstance(parent, QComboBox | QAbstractSpinBox | QLineEdit | QTableView):
         return True
@@ -109,7 +112,7 @@ def _is_part(widget: QWidget) -> bool:
 
 
 def _has_another_way(widget: QWidget) -> bool:
-    """Tab reaches one button of a group of choices, and the arrow keys reach the others."""
+    """Return whether a button is in an exclusive group, where Tab reaches one button and arrow keys the rest."""
     group = widget.group() if isinstance(widget, QAbstractButton) else None
     if group is not None and group.exclusive():
         return any(button.focusPolicy().value & _BY_TAB for button in group.buttons())

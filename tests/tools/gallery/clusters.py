@@ -27,10 +27,12 @@ _UPTIME: Final = re.compile(r'_uptime":"')
 
 
 class GalleryCluster:
-    """Each node has a gateway of its own, which `fake` observes. `names` stand for node1, node2 and so on.
+    """A simulated cluster with one gateway per node, monitored by `fake`.
 
-    A `appender` must be open, and its run must have begun at `START_S`. `adds` is added to all indices and counts; if
-    it is not 0, latencies are minutes long and uptimes months.
+    Args:
+        *names: Display names for node1, node2 and so on.
+        appender: If given, must be open, with a run that started at `START_S`.
+        adds: Offset for all indices and counts. If nonzero, latencies are minutes long and uptimes months long.
     """
 
     def __init__(
@@ -61,12 +63,12 @@ class GalleryCluster:
 
     @property
     def leader(self) -> str:
-        """The node that leads, by its number's name: node1, node2 and so on."""
+        """The leader's simulation ID, such as node1 or node2."""
         statuses = {node: self._cluster.status(node) for node in self.names}
         return next(node for node, item in statuses.items() if isinstance(item, Status) and item.state == "Leader")
 
     async def run(self, seconds: int) -> None:
-        """Let time pass: a tick a second, statuses and pings every five, latencies and uptimes in between."""
+        """Advance the clock, with a tick every second, statuses and pings every 5 s, and latency and uptime between."""
         for _second in range(seconds):
             self.fake.now_s = float(int(self.fake.now_s) + 1)
             await self._cluster.apply(AdvanceTime(1.0))
@@ -78,18 +80,18 @@ class GalleryCluster:
                     self._beat(node, second)
 
     async def fault(self, fault: Fault) -> None:
-        """Do this to the cluster."""
+        """Inject a fault."""
         await self._cluster.apply(fault)
 
     def lose(self, node: str, cause: Cause, phase: Phase = Phase.BACKOFF, **more: Any) -> None:
-        """Let the way to its gateway fail; the next attempt comes soon."""
+        """Simulate a failed connection to a node's gateway, by default with a retry due soon."""
         self._lost.add(node)
         self._open.discard(node)
         retry_at_ns = self.fake.now_ns + RETRY_S * NS if phase is Phase.BACKOFF else None
         self.fake.phase(self.gateways[node], phase, cause, attempt=3, retry_at_ns=retry_at_ns, **more)
 
     def mute(self, *nodes: str) -> None:
-        """Let these send nothing more, although their connections are open."""
+        """Stop sending messages from these nodes, but keep their connections open."""
         self._lost.update(nodes)
 
     def _beat(self, node: str, second: int) -> None:
@@ -155,7 +157,7 @@ def _type_of(body: object) -> str:
 
 
 async def elected(*names: str, appender: JournalAppender | None = None, **more: Any) -> GalleryCluster:
-    """Three minutes of a cluster whose leader was stopped for a while; all is well again."""
+    """Return a recovered cluster with three minutes of history, during which its leader was briefly stopped."""
     cluster = GalleryCluster(*names, appender=appender, **more)
     await cluster.run(90)
     first = cluster.leader

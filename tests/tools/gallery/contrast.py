@@ -14,25 +14,25 @@ from tests.tools.gallery.painted import Written
 from tests.tools.gallery.structure import shown_in, text_of
 
 LEAST: Final = 4.5
-"""WCAG 2.2, 1.4.3, for text of any size."""
+"""Minimum contrast ratio for text of any size (WCAG 2.2, 1.4.3)."""
 MARKS: Final = 3.0
-"""1.4.11, for symbols that show a state."""
+"""Minimum contrast ratio for status symbols (WCAG 2.2, 1.4.11)."""
 _ROUNDING: Final = 0.1
 _FRAME_PX: Final = 4
-"""Frames of controls are no text."""
+"""Inset that excludes a control's border from its text area."""
 
 Pixels = npt.NDArray[np.uint8]
 
 
 def luminance(colours: npt.NDArray[np.float64]) -> npt.NDArray[np.float64]:
-    """Relative luminance of rows of red, green and blue from 0 to 1 (WCAG 2.2)."""
+    """Return the relative luminance (WCAG 2.2) of each RGB row, with channels from 0 to 1."""
     linear = np.where(colours <= 0.04045, colours / 12.92, ((colours + 0.055) / 1.055) ** 2.4)
     light: npt.NDArray[np.float64] = linear @ np.array([0.2126, 0.7152, 0.0722])
     return light
 
 
 def faint(picture: QImage, root: QWidget, written: Sequence[Written]) -> list[str]:
-    """A sentence for each text that has less than 4.5 : 1 on its ground. At 100 %, thin lines are too faint."""
+    """Return an error for each text with a contrast ratio below 4.5:1. At 100 % scale, thin strokes are too faint."""
     pixels = _pixels(picture)
     scale = picture.devicePixelRatio()
     problems = []
@@ -60,7 +60,7 @@ def _texts(root: QWidget, scale: float, written: Sequence[Written]) -> Iterator[
 
 
 def _reached(part: Pixels) -> float:
-    """The contrast of the colour that stands out most from the commonest one."""
+    """Return the highest contrast ratio between any colour and the most common colour."""
     # As one number each they are sorted ten times as fast as by rows.
     packed = part.astype(np.uint32) @ np.array([1 << 16, 1 << 8, 1], np.uint32)
     unique_colours, counts = np.unique(packed, return_counts=True)

@@ -13,7 +13,7 @@ _HERE: Final = Path(__file__).parent
 
 
 def write_page(folder: Path, pictures: Sequence[Picture]) -> Path:
-    """Write index.html beside the pictures; gives where."""
+    """Write index.html next to the screenshots and return its path."""
     panels: dict[tuple[str, str], list[Picture]] = {}
     for picture in pictures:
         panels.setdefault((picture.group, picture.panel), []).append(picture)

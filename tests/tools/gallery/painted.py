@@ -10,12 +10,12 @@ from PySide6.QtWidgets import QAbstractScrollArea, QWidget
 
 
 class Written(NamedTuple):
-    """One text.
+    """A string drawn by a custom widget.
 
-    rect: where it stands, in pixels of the picture; None where it cannot be seen, or where that is not known yet
-          (axes are drawn from a store)
-    room: the width that it may take, in the same pixels; None for no limit
-    lost: how much of its width lies outside of the widget that draws it
+    Attributes:
+        rect: Bounds in screenshot pixels, or None if hidden or not yet known (axes are drawn from a cache).
+        room: Available width in screenshot pixels, or None if unlimited.
+        lost: Width of the part that lies outside the widget.
     """
 
     text: str
@@ -27,9 +27,9 @@ class Written(NamedTuple):
 
 @contextmanager
 def listening(root: QWidget) -> Iterator[list[Written]]:
-    """Give the list to which all is added that is written while a picture of `root` is taken.
+    """Yield a list that collects the text drawn while taking a screenshot of `root`.
 
-    Qt's own widgets write without our hearing it.
+    Text drawn by Qt's built-in widgets is not captured.
     """
     texts: list[Written] = []
     draw = QPainter.drawText

@@ -55,21 +55,23 @@ PANELS: Final = "Panels"
 POPOVERS: Final = "Popovers"
 DIALOGS: Final = "Dialogs"
 WHOLE: Final = frozenset({"live", "down", "no-quorum", "stale", "replay", "demo"})
-"""What a whole window must answer at a glance, at each size."""
+"""States that the full window must convey at a glance, at every size."""
 ALL: Final = frozenset(STATES) - {"demo"}
 SOME: Final = frozenset({"live", "long", "large", "scripts", "replay"})
-"""Where a state makes no other difference than by its names and times."""
+"""States for panels in which only names and times vary by state."""
 
 WITH_PAST: Final = frozenset({"live", "long", "scripts", "nine"})
-"""Those with an incident that is over. In "large", the latencies keep the only incident open."""
+"""States with a resolved incident. In "large", the latencies keep the only incident open."""
 
 Find = Callable[[Stage], Awaitable[QWidget]]
 
 
 class Panel(NamedTuple):
-    """`find` gives the widget, opened where it has to be; one that is hidden in a state is left out there.
+    """A gallery entry. It is skipped in states where its widget is hidden.
 
-    kind: its class, by which the test knows that it is here
+    Attributes:
+        kind: The widget class, which the test uses to check that the registry is complete.
+        find: Returns the widget, opening it if necessary.
     """
 
     group: str
@@ -87,7 +89,7 @@ def _of(part: Callable[[Stage], QWidget]) -> Find:
 
 
 def _side(key: SidePage) -> Find:
-    """A page of the side panel."""
+    """Return a finder for a side panel page."""
 
     async def find(stage: Stage) -> QWidget:
         stage.window.view.navigator.open_page(key)
@@ -97,7 +99,7 @@ def _side(key: SidePage) -> Find:
 
 
 def _opened(action: str, kind: type[QWidget]) -> Find:
-    """What a command of the window opens."""
+    """Return a finder for the widget that a window action opens."""
 
     async def find(stage: Stage) -> QWidget:
         stage.window.commands[action].trigger()
@@ -107,7 +109,7 @@ def _opened(action: str, kind: type[QWidget]) -> Find:
 
 
 async def _compare(stage: Stage) -> QWidget:
-    """Only etcd offers it, but it looks the same for every cluster."""
+    """Open the Compare dialog directly. It is offered only for etcd, but looks the same for every cluster."""
     source = stage.window.view.source
     assert isinstance(source, Monitor)
     CompareDialog(stage.window, source, Tasks(lambda _error: None)).open()
@@ -129,7 +131,7 @@ def _asked(question: Question) -> Find:
 
 
 def _sized(width: int, height: int) -> Find:
-    """The whole window in another size."""
+    """Return a finder that resizes the main window."""
 
     async def find(stage: Stage) -> QWidget:
         stage.window.resize(width, height)
@@ -145,7 +147,7 @@ async def _why(stage: Stage) -> QWidget:
 
 
 def _past_incident(part: Find) -> Find:
-    """A part of the window, while it shows the first incident that is over."""
+    """Wrap a finder so that the window shows the first resolved incident."""
 
     async def find(stage: Stage) -> QWidget:
         view = stage.window.view
@@ -186,7 +188,7 @@ async def _palette(stage: Stage) -> QWidget:
 
 
 def _tested(known: SavedCluster, step: CheckStep, failure: Failure) -> Callable[[Stage], Awaitable[QWidget]]:
-    """The Connect dialog after a test in which this step has failed at the first server."""
+    """Return a finder for the Connect dialog after a connection test fails at `step` on the first server."""
 
     async def run_check(check: ClusterCheck) -> None:
         for address in check.config.addresses:

@@ -44,7 +44,7 @@ W = TypeVar("W", bound=QWidget)
 
 
 class Stage:
-    """What a picture is taken of. `cluster` is None where none is open."""
+    """The window and cluster to capture. `cluster` is None if no cluster is open."""
 
     def __init__(self, window: MainWindow, looks: Appearance, host: FakeHost, cluster: GalleryCluster | None) -> None:
         self.window = window
@@ -54,7 +54,7 @@ class Stage:
         self.size = window.size()
 
     async def put_away(self, shown: QWidget) -> None:
-        """Close what was opened, and bring the window back to what it was."""
+        """Close any opened widget and restore the window's previous state."""
         self.window.view.navigator.open_node(None)
         if self.window.view.navigator.incident is not None:
             self.window.view.navigator.go_live()
@@ -70,12 +70,12 @@ class Stage:
         await self.settle()
 
     async def find(self, kind: type[W], parent: QWidget | None = None) -> W:
-        """The visible widget of that class, once it is there."""
+        """Wait for a visible widget of type `kind` and return it."""
         await until(lambda: any(child.isVisible() for child in (parent or self.window).findChildren(kind)))
         return next(child for child in (parent or self.window).findChildren(kind) if child.isVisible())
 
     async def settle(self) -> None:
-        """Wait until nothing is painted any more."""
+        """Wait until repainting stops."""
         watch = _Paints()
         app = QApplication.instance()
         assert app is not None
@@ -89,19 +89,19 @@ class Stage:
 
 
 class _Paints(QObject):
-    """Knows whether anything was painted."""
+    """An event filter that detects paint events."""
 
     def __init__(self) -> None:
         super().__init__()
         self._is_painted = True
 
     def take(self) -> bool:
-        """True where something was since the last call."""
+        """Return whether anything was painted since the last call."""
         was, self._is_painted = self._is_painted, False
         return was
 
     def eventFilter(self, _watched: QObject, event: QEvent) -> bool:  # noqa: N802 - Qt's
-        """Qt's."""
+        """Record paint events without consuming them."""
         if event.type() is QEvent.Type.Paint:
             self._is_painted = True
         return False
@@ -111,7 +111,7 @@ class _Paints(QObject):
 async def staged(
     app: QApplication, state: State, theme: Theme, size_px: tuple[int, int] = SIZE_PX
 ) -> AsyncIterator[Stage]:
-    """Open the window in that state, and close it."""
+    """Open the window in the given state, and close it on exit."""
     with tempfile.TemporaryDirectory(prefix="helios-") as home:
         folder = Path(home)
         host = FakeHost(folder / "config")
@@ -139,7 +139,7 @@ async def staged(
 
 
 async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:
-    """Watch the cluster, and do what the user did."""
+    """Show the cluster and perform the state's user actions."""
     window = stage.window
     fake = cluster.fake
     log = fake.monitor.log

@@ -18,16 +18,19 @@ LONG: Final = tuple(f"raft-storage-{number:02}.eu-central-1b.prod.example-compan
 EC2: Final = tuple(f"ip-10-0-{host}.eu-west-1.compute.internal" for host in ("12-214", "13-87", "11-35"))
 FIFTY: Final = tuple(f"raft-{number}-of-the-ledger-in-the-second-availability-z" for number in range(1, 4))
 SCRIPTS: Final = ("κόμβος-Α", "узел-Щука", "节点三", "ノード四", "צומת־5")
-"""Greek and Cyrillic are in the bundled faces; the others come from the system, where it has them."""
+"""Non-Latin node names. The bundled fonts cover Greek and Cyrillic; the rest use system fonts, if available."""
 
 ClusterOpener = Callable[[JournalAppender], Awaitable[GalleryCluster | None]]
 
 
 class State(NamedTuple):
-    """`open_cluster` gives the cluster as it stands when the window opens; `goes_on_s` more seconds come after `then`.
+    """A cluster scenario and the user actions performed on it.
 
-    selects: the type of the event that the user chose last, "" for none
-    then:    what the user does in the window: "hold", "replay", "faults", or nothing
+    Attributes:
+        open_cluster: Returns the cluster in its state when the window opens.
+        selects: The type of the most recently selected event, or "" for no selection.
+        then: The user action: "hold", "replay", "faults", or "" for none.
+        goes_on_s: Seconds for which the cluster keeps running after `then`.
     """
 
     title: str
@@ -139,7 +142,7 @@ STATES: Final[dict[str, State]] = {
 
 
 def has_glyphs(text: str, font: QFont) -> bool:
-    """Whether some face that is there can draw all of it."""
+    """Return whether the available fonts can render all of `text`."""
     layout = QTextLayout(text, font)
     layout.beginLayout()
     layout.createLine()

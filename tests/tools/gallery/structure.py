@@ -31,13 +31,13 @@ from tests.tools.gallery.painted import Written
 from tests.tools.gallery.states import has_glyphs
 
 _SLACK_PX: Final = 1
-"""Sizes are whole pixels, advances are not."""
+"""Rounding tolerance: sizes are whole pixels, but glyph advances are fractional."""
 _TOUCH_PX: Final = 3
-"""Lines of text stand closer than their boxes."""
+"""Overlap tolerance, since the bounding boxes of adjacent text lines overlap."""
 
 
 def faults(root: QWidget, written: Sequence[Written]) -> list[str]:
-    """A sentence for each thing that is wrong in what `root` shows; `written` is what it drew by hand."""
+    """Return an error for each visual defect in `root`. `written` is its custom-painted text."""
     problems = []
     for widget in shown_in(root):
         problems += [f"{name_of(widget)}: {fault}" for fault in _of_widget(widget)]
@@ -46,7 +46,7 @@ def faults(root: QWidget, written: Sequence[Written]) -> list[str]:
 
 
 def shown_in(root: QWidget) -> Iterator[QWidget]:
-    """The widget and all below it that can be seen."""
+    """Yield the widget and its visible descendants."""
     yield root
     for child in root.findChildren(QWidget, options=Qt.FindChildOption.FindDirectChildrenOnly):
         if child.isVisible() and not child.isWindow():
@@ -54,7 +54,7 @@ def shown_in(root: QWidget) -> Iterator[QWidget]:
 
 
 def name_of(widget: QWidget) -> str:
-    """What helps to find it."""
+    """Return a label that identifies the widget in error messages."""
     name = widget.accessibleName() or getattr(widget, "text", str)() or widget.objectName()
     return f"{type(widget).__name__} “{str(name)[:40]}”"
 
@@ -85,7 +85,7 @@ def _of_widget(widget: QWidget) -> Iterator[str]:
 
 
 def text_of(widget: QWidget) -> str:
-    """What it has written on it; "" where that is nothing, or drawn by hand."""
+    """Return the widget's text, or "" if it has none or the text is custom-painted."""
     match widget:
         case QLabel() | QAbstractButton():
             return str(widget.text()).replace("&&", "\0").replace("&", "").replace("\0", "&")
@@ -124,7 +124,7 @@ def _room_px(widget: QWidget) -> int:
 
 
 def _cut_cells(view: QAbstractItemView) -> Iterator[str]:
-    """Qt ends a cell that is too narrow with an ellipsis; then its tool tip has the whole."""
+    """Yield an error for each elided cell whose tooltip lacks the full text."""
     model = view.model()
     viewport = view.viewport().rect()
     is_wrapped = isinstance(view, QListView) and view.wordWrap()

@@ -21,7 +21,7 @@ THEMES = (DARK, LIGHT)
 
 
 class Picture(Struct, frozen=True):
-    """One of them; `faults` are sentences, none where all is well. `file` is "" where no folder was given."""
+    """A screenshot, with any defect messages in `faults`. `file` is "" if no folder was given."""
 
     group: str
     panel: str
@@ -40,7 +40,7 @@ async def take(
     themes: Iterable[Theme] = THEMES,
     panels: Iterable[Panel] = SHOWN,
 ) -> AsyncIterator[Picture]:
-    """Give each as it is taken. Panels that a state hides are left out."""
+    """Yield each screenshot as it is taken, skipping panels that are hidden in a state."""
     panels = tuple(panels)
     for state in states:
         first, *others = themes
@@ -77,11 +77,11 @@ async def _take_one(stage: Stage, panel: Panel, state: str, theme: Theme, folder
 
 
 def _put_on_background(pixmap: QPixmap, theme: Theme) -> None:
-    """Fill what a panel leaves transparent, as its window does; the contrast would be measured against black."""
+    """Fill transparent areas with the window background, so that contrast is not measured against black."""
     with QPainter(pixmap) as painter:
         painter.setCompositionMode(QPainter.CompositionMode.CompositionMode_DestinationOver)
         painter.fillRect(pixmap.rect(), theme.background)
 
 
 _QUICKLY = 70
-"""Of PNG, which loses nothing, it says how hard to press."""
+"""PNG quality setting. The format is lossless, so this only controls the compression level."""

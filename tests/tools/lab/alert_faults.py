@@ -95,7 +95,7 @@ def _delay_timers(lab: Lab, seconds: int) -> None:
 
 @fault(Expected(("stopped",), ("unreachable",), level="critical", within_s=30))
 async def late_timers_without_quorum(lab: Lab) -> None:
-    """As under App Nap on macOS."""
+    """Lose quorum while the monitor's timers fire late, as under App Nap on macOS."""
     _, *followers = await _watch(lab)
     _delay_timers(lab, 10)
     await sleep(15)
@@ -140,7 +140,7 @@ async def cloud_hiccups(lab: Lab) -> None:
 
 @fault(Expected(side_effects=("slow_disk",), level=None, incidents=60, alert="none"))
 async def ordinary_hour(lab: Lab) -> None:
-    """It lasts for an hour with `--fault-s 3600`."""
+    """Use `--fault-s 3600` to run for a full hour."""
     members = await _watch_in_cloud(lab, 2)
 
     async def hiccups(member: Member) -> None:
@@ -164,7 +164,7 @@ async def ordinary_hour(lab: Lab) -> None:
 
 @fault(HEALTHY)
 async def impatient_client(lab: Lab) -> None:
-    """A write whose client has gone counts as a failed proposal, although etcd applies it."""
+    """A write whose client has disconnected counts as a failed proposal, although etcd applies it."""
     await _watch_in_cloud(lab)
     lab.begin("a client cancels one write per second after 8 ms")
     await lab.load(1, 100, 2 * lab.fault_s, lab.members[0], timeout_s=0.008)
@@ -186,7 +186,7 @@ async def steadily_slow_disks(lab: Lab) -> None:
 
 @fault(Expected(("slow_disk",), within_s=30, alert="warning"))
 async def patroni_slow_disks(lab: Lab) -> None:
-    """The only client writes every 10 s, and etcd shares its disks with PostgreSQL, which makes a backup."""
+    """The only client writes every 10 s, and etcd shares its disks with PostgreSQL, which is running a backup."""
     lab.has_cloud_disks = True
     lab.flags = DEFAULTS
     lab.probe_period_s = None
@@ -210,7 +210,7 @@ async def patroni_slow_disks(lab: Lab) -> None:
 
 @fault(Expected(("stopped", "crash_loop"), side_effects=GONE, within_s=None, alert="warning"))
 async def crashes_in_turn(lab: Lab) -> None:
-    """As when a client exhausts the memory of one member after the other."""
+    """Crash each member in turn, as when a client exhausts their memory one by one."""
     await _watch(lab)
     lab.begin("the members crash in turn, twice each", lab.members)
     for member in lab.members * 2:

@@ -35,7 +35,7 @@ Json = dict[str, Any]
 
 
 def find_program(name: str) -> str:
-    """Return the path of a program, "" if it is missing. A name in capitals is a variable that contains the path."""
+    """Return a program's path, or "" if it is missing. An uppercase name is an environment variable with the path."""
     if name.isupper():
         return shutil.which(os.environ.get(name) or name.lower()) or ""
     return find_server("etcd", name) or shutil.which(name) or ""
@@ -57,7 +57,7 @@ def issue(authority: trustme.CA, name: str, address: str, expires: datetime | No
 
 
 class Member:
-    """An etcd member in a network namespace of its own. Its disk is in memory."""
+    """An etcd member with its own network namespace and an in-memory disk."""
 
     process: subprocess.Popen[bytes]
 
@@ -68,14 +68,14 @@ class Member:
         scheme = "https" if lab.has_tls else "http"
         self.url = f"{scheme}://{self.ip}:2379"
         self.json_url = f"{scheme}://{self.ip}:2390" if lab.is_grpc_only else self.url
-        """For the probe. The product has no reason to try this port."""
+        """The URL used by the probe. The product has no reason to try this port."""
         self.peer_url = self.advertised_peer_url = f"{scheme}://{self.ip}:2380"
         self.mount = PRIVATE / self.name
         self.data = self.mount / "data"
         self.program = lab.program
         self.id = ""
         self.is_probed = True
-        """False while it is not meant to take writes: as a learner, or after its removal."""
+        """False while the member is not expected to accept writes: as a learner, or after removal."""
         add_host(self.name)
         self.mount.mkdir()
         if lab.has_ext4:
@@ -99,7 +99,7 @@ class Member:
         return self.name
 
     def start(self, *flags: str, state: str = "existing") -> None:
-        """Start its process."""
+        """Start the etcd process."""
         disk = [sys.executable, "-IS", str(Path(__file__).with_name("disk.py")), f"{self.mount}.delay"]
         command = [
             *(disk if self.lab.has_cloud_disks else ()),
@@ -124,21 +124,21 @@ class Member:
         self.process = self.lab.spawn(self.name, command, f"{self.name}.log")
 
     def delay_disk(self, delay_s: float | None) -> None:
-        """Set how long each fsync of its cloud disk takes; None for the usual time."""
+        """Set the simulated cloud disk's fsync latency. None restores the default."""
         Path(f"{self.mount}.delay").write_text(str(delay_s or ""))
 
     async def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
-        """End its process, and wait for that."""
+        """Signal the process and wait for it to exit."""
         self.process.send_signal(how)
         await asyncio.to_thread(self.process.wait)
         self.lab.note("ended", node=self.name)
 
     async def kill(self) -> None:
-        """End its process without warning."""
+        """Kill the process with SIGKILL."""
         await self.stop(signal.SIGKILL)
 
     async def power_off(self) -> None:
-        """End its process, so that its connections are not even closed."""
+        """Simulate a power loss: kill the process without peers seeing its connections close."""
         firewall(self.name, ["drop"], ["drop"])
         await self.kill()
 
@@ -149,9 +149,9 @@ class Member:
 
 
 class Lab:
-    """One run. Everything is written to `folder`, the truth to `truth.jsonl`. A fault lasts for `fault_s`.
+    """A lab run. Output goes to `folder`, with the ground truth in `truth.jsonl`. A fault lasts for `fault_s`.
 
-    A fault sets the attributes up to `probe_period_s` before it calls `build`.
+    Fault scripts set the attributes up to `probe_period_s` before calling `build`.
     """
 
     def __init__(self, folder: Path, http: aiohttp.ClientSession) -> None:
@@ -187,20 +187,20 @@ class Lab:
     # The truth
 
     def note(self, kind: str, **fields: object) -> None:
-        """Add a line to the truth."""
+        """Append an entry to the ground truth log."""
         with (self.folder / "truth.jsonl").open("a") as file:
             print(json.dumps({"t": time.time(), "kind": kind, **fields}), file=file)
 
     def begin(self, text: str, blamed: Iterable[Member] = (), involved: Iterable[Member] = ()) -> None:
-        """Note that the fault begins. A right monitor names all of `blamed`, and no others except `involved`."""
+        """Log the fault's start. A correct diagnosis names all of `blamed`, and no others except `involved`."""
         self._mark(text, "fault", blamed, involved)
 
     def step(self, text: str, involved: Iterable[Member] = ()) -> None:
-        """Note another change, before or after `begin`, after which the cluster is not in order."""
+        """Log another change, before or after `begin`, that leaves the cluster unhealthy."""
         self._mark(text, "step", (), involved)
 
     async def repaired(self, text: str) -> None:
-        """Note that the fault is over, and let the cluster recover."""
+        """Log the fault's end, and let the cluster recover."""
         self._mark(text, "repair", (), ())
         await asyncio.sleep(AFTER_S)
 
@@ -219,7 +219,7 @@ class Lab:
         return process
 
     def background(self, coroutine: Coroutine[Any, Any, object]) -> asyncio.Task[object]:
-        """Run something until the run ends."""
+        """Run a coroutine in the background until the lab run ends."""
         self._tasks.append(asyncio.create_task(coroutine))
         return self._tasks[-1]
 
@@ -228,7 +228,7 @@ class Lab:
         return ",".join(f"{member}={member.advertised_peer_url}" for member in self.members)
 
     async def build(self, size: int = 3) -> None:
-        """Start Prometheus, the probe and the members, which are created unless the fault has done that."""
+        """Start Prometheus, the probe and the members, creating the members unless the fault script already has."""
         self.members = self.members or [Member(self, number) for number in range(1, size + 1)]
         for member in self.members:
             member.start(state="new")
@@ -241,7 +241,7 @@ class Lab:
             self.background(self._probe(self.probe_period_s))
 
     async def watch(self, calm_s: float = CALM_S) -> list[Member]:
-        """Start the product with one address, and let it see a calm cluster. Returns the members, the leader first."""
+        """Start the monitor with one address and let it observe a healthy cluster. Return the members, leader first."""
         name = ".config/helios-desktop/settings.toml"
         settings = f"[alerts]\ncommand = \"tee -a '{self.folder}/alerts.json'\"\n"
         (PRIVATE / name).parent.mkdir(parents=True)
@@ -256,7 +256,7 @@ class Lab:
         return [leader, *(member for member in self.members if member is not leader)]
 
     def watch_late(self, member: Member) -> None:
-        """Start the product once more during the fault, as someone does who was paged."""
+        """Start a second monitor during the fault, as someone who was paged would."""
 
         async def start() -> None:
             await asyncio.sleep(self.fault_s / 3)
@@ -266,12 +266,12 @@ class Lab:
         self.background(start())
 
     async def hold(self, late: Member) -> None:
-        """Let the fault last. The late monitor gets the address of `late`."""
+        """Start the late monitor with the address of `late`, and wait for the fault's duration."""
         self.watch_late(late)
         await asyncio.sleep(self.fault_s)
 
     async def hold_and_heal(self, late: Member) -> None:
-        """Let a fault of the network last, and repair it."""
+        """Call `hold`, then repair the network."""
         await self.hold(late)
         for host in (*map(str, self.members), MONITOR):
             firewall(host)
@@ -309,7 +309,7 @@ class Lab:
                 self.note("alerts", alerts=sorted({(alert["labels"]["alertname"], alert["state"]) for alert in alerts}))
 
     async def close(self) -> None:
-        """End all processes. Raises what a background task has raised."""
+        """Stop all processes, and re-raise any exception from a background task."""
         self.note("end")
         for task in self._tasks:
             task.cancel()
@@ -327,7 +327,7 @@ class Lab:
     # Clients
 
     async def call(self, member: Member, path: str, body: Json, timeout_s: float = PROBE_TIMEOUT_S) -> Json:
-        """Return the response of a member, which has a `message` if the call failed."""
+        """Call a member and return its response, which contains `message` on failure."""
         # With TLS each call is a new client, so that the probe notices an expired certificate.
         headers = {"Connection": "close"} if self.has_tls else {}
         try:
@@ -350,7 +350,7 @@ class Lab:
         return await self.call(member, "kv/put", {"key": b64(key), "value": b64(value)}, timeout_s)
 
     async def probe(self, member: Member, timeout_s: float = PROBE_TIMEOUT_S) -> bool:
-        """Make a write that becomes part of the truth, and return whether it succeeded."""
+        """Attempt a write, log it as ground truth, and return whether it succeeded."""
         began = time.time()
         error = "no response before the end"
         try:
@@ -379,7 +379,7 @@ class Lab:
                 await asyncio.sleep(max(0, began + number / per_s - time.monotonic()))
 
     async def wait_for_writes(self, member: Member) -> None:
-        """Wait until a member takes writes, and learn its id. Raises `RuntimeError` if it does not."""
+        """Wait until a member accepts writes, and store its ID. Raise `RuntimeError` on timeout."""
         for _ in range(120):
             response = await self.put(member, "ready", timeout_s=2)
             if "header" in response:
@@ -389,7 +389,7 @@ class Lab:
         raise RuntimeError(f"{member} takes no writes: {response}")
 
     async def leader(self) -> Member:
-        """Return the member that reports that it leads. Raises `RuntimeError` if none does."""
+        """Return the member that reports itself as leader. Raise `RuntimeError` if there is none."""
         for _ in range(60):
             for member in self.members:
                 if (await self.call(member, "maintenance/status", {}, 1)).get("leader") == member.id:

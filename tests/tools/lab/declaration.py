@@ -11,18 +11,20 @@ Script = Callable[[Lab], Awaitable[None]]
 
 @dataclass(frozen=True)
 class Expected:
-    """The right statements about a fault. The members to blame are known only while it runs: see `Lab.begin`.
+    """A fault's expected diagnosis. The members at fault are known only at run time: see `Lab.begin`.
 
-    causes:       the right causes; none if nothing is wrong with the cluster
-    alternatives: causes that are less exact, but honest. They count as right
-    side_effects: causes that are true at some time of the run. They are not wrong, but do not explain the fault
-    level:        `degraded` or `critical`: at least that is reached. `healthy`: it is never worse. None: no demand
-    is_planned:   it is maintenance: never critical
-    incidents:    the number of separate events, and so the most incidents
-    within_s:     the target for naming member and cause; None if there is none
-    alert:        `warning` or `critical`: at least that is sent. `none`: nothing is. `allowed`: no demand.
-                  `no_data`: only that the monitor gets no data is sent. By default it follows from `level`
-    lost_members: how many members are lost in other steps of the run. The final incidents must have them, too
+    Attributes:
+        causes: The correct causes. Empty if nothing is wrong with the cluster.
+        alternatives: Less specific but accurate causes, which also count as correct.
+        side_effects: Causes that hold at some point in the run. They are not wrong, but do not explain the fault.
+        level: The minimum level to reach (`degraded` or `critical`), `healthy` if the cluster must stay healthy,
+            or None for no requirement.
+        is_planned: Whether this is planned maintenance, which must never be critical.
+        incidents: The number of separate events, and therefore the maximum number of incidents.
+        within_s: Target time for identifying the member and cause, or None for no target.
+        alert: The minimum severity to send (`warning` or `critical`), `none` for no alerts, `no_data` for only a
+            no-data alert, or `allowed` for no requirement. Derived from `level` by default.
+        lost_members: The number of members lost in other steps of the run. The final incidents must include them.
     """
 
     causes: tuple[str, ...] = ()
@@ -37,14 +39,14 @@ class Expected:
 
     @property
     def due_alert(self) -> str:
-        """`alert`, or its default."""
+        """The expected alert: `alert` if set, otherwise derived from `level`."""
         by_level = {None: "allowed", "healthy": "none", "degraded": "warning", "critical": "critical"}
         return self.alert or by_level[self.level]
 
 
 @dataclass(frozen=True)
 class Fault:
-    """A script that builds a cluster, breaks it, and mostly repairs it. `needs` has names for `find_program`."""
+    """A script that builds a cluster, breaks it, and usually repairs it. `needs` lists names for `find_program`."""
 
     name: str
     script: Script
@@ -53,7 +55,7 @@ class Fault:
 
 
 def fault(expected: Expected, needs: tuple[str, ...] = ()) -> Callable[[Script], Fault]:
-    """Make a fault of a script. Its name is that of the function, with `-` for `_`."""
+    """Turn a script into a `Fault` named after the function, with underscores replaced by hyphens."""
     return lambda script: Fault(script.__name__.replace("_", "-"), script, expected, needs)
 
 
@@ -69,4 +71,4 @@ EFFECTS: Final = frozenset(
         "leader_change",
     }
 )
-"""These say what was observed, and not why. They blame no member, and are never a wrong cause."""
+"""Symptoms rather than root causes. They blame no member and never count as a wrong cause."""

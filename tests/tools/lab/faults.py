@@ -1,4 +1,4 @@
-"""The faults from which the rules were derived. Each builds a cluster, breaks something, and mostly repairs it."""
+"""The faults from which the rules were derived. Each builds a cluster, breaks something, and usually repairs it."""
 
 import asyncio
 import base64
@@ -132,7 +132,7 @@ async def power_off_leader(lab: Lab) -> None:
 
 @fault(POWER_OFF)
 async def power_off_leader_slow_timeouts(lab: Lab) -> None:
-    """With the heartbeat and the election timeout of k3s."""
+    """Power off the leader, using k3s's heartbeat interval and election timeout."""
     lab.flags = ["--heartbeat-interval=500", "--election-timeout=5000"]
     await lab.build()
     leader, follower, _ = await lab.watch()
@@ -148,7 +148,7 @@ async def power_off_follower(lab: Lab) -> None:
 
 @fault(POWER_OFF)
 async def grpc_only_client_port(lab: Lab) -> None:
-    """As k3s and RKE2 start etcd: the client port has neither the JSON gateway nor metrics."""
+    """Start etcd as k3s and RKE2 do, with neither the JSON gateway nor metrics on the client port."""
     lab.is_grpc_only = True
     await lab.build()
     leader, follower, _ = await lab.watch()
@@ -300,7 +300,7 @@ async def mtu_black_hole(lab: Lab) -> None:
 
 
 async def supervise(member: Member) -> None:
-    """Start a member whenever it has ended, as systemd or the kubelet does."""
+    """Restart a member whenever it exits, like systemd or the kubelet."""
     while True:
         await sleep(5)
         if member.process.poll() is not None:

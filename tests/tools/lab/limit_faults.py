@@ -17,7 +17,7 @@ if sys.platform != "win32":  # the kept runs are judged there too
 
 _MAX_FILES: Final = 512
 _FIRST_ROUND_TRIP_S: Final = 36
-"""By then, each member has published one."""
+"""Time by which every member has published its first round-trip measurement."""
 
 
 async def _build_with_few_files(lab: Lab) -> list[Member]:

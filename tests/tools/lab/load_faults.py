@@ -66,7 +66,7 @@ async def _open_watchers(lab: Lab, member: Member, keys: Sequence[str]) -> Calla
 
 @fault(HEALTHY, needs=ETCDCTL)
 async def ordinary_load(lab: Lab) -> None:
-    """Like a small Kubernetes cluster. It can run for hours, with `--fault-s`."""
+    """Simulate the load of a small Kubernetes cluster. Use `--fault-s` to run it for hours."""
     lab.flags = ["--snapshot-count=1000"]
     await lab.build()
     await _fill(lab.members[0], 10)
@@ -139,7 +139,7 @@ async def killed_after_large_reads(lab: Lab) -> None:
 
 @fault(HEALTHY, needs=ETCDCTL)
 async def lists_backups_and_events(lab: Lab) -> None:
-    """As many bytes as in `large_reads` leave the member, for good reasons."""
+    """Generate as much outbound traffic as `large_reads`, but from legitimate workloads."""
     (member,) = await _watch_filled(lab, 1)
     lab.begin("three API servers list everything, then backups are made, then 100 watchers get large values")
     await asyncio.gather(*(_etcdctl(member, "get", "--prefix", "") for _server in range(3)))
@@ -191,7 +191,7 @@ async def many_watchers(lab: Lab) -> None:
 
 
 async def _write(lab: Lab, member: Member, key: Callable[[int], str], seconds: float) -> None:
-    """Write 500 kB per second, until the time is over or the database is full."""
+    """Write 500 kB per second for `seconds`, or until the database is full."""
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(seconds):
             for number in itertools.count():

@@ -6,11 +6,11 @@ from pathlib import Path
 from typing import Final
 
 PRIVATE: Final = Path("/run/lab")
-"""In memory, and visible only to this run."""
+"""An in-memory directory visible only to this run."""
 NET: Final = "10.77.0"
 BRIDGE: Final = f"{NET}.1"
 MONITOR: Final = "monitor"
-"""The host of the product and of Prometheus. The probe is on the bridge, so their faults do not affect it."""
+"""The host running the product and Prometheus. Its faults do not affect the probe, which is on the bridge."""
 
 
 def shell(command: str, text: str = "") -> None:

@@ -13,7 +13,7 @@ from tests.tools.lab.network import BRIDGE
 
 
 class Relay:
-    """At first, it delays nothing."""
+    """A relay with a configurable delay per link, initially zero."""
 
     def __init__(self, members: Sequence[Member]) -> None:
         self._members = members
@@ -30,11 +30,11 @@ class Relay:
         return relay
 
     def delay(self, links: Iterable[tuple[Member, Member]], delay_s: float) -> None:
-        """Delay these links by that much each way, and no others."""
+        """Delay these links by `delay_s` in each direction, and clear all other delays."""
         self._delays_s = {frozenset((first.ip, other.ip)): delay_s for first, other in links}
 
     def delay_all(self, delay_s: float) -> None:
-        """Delay each link by that much each way."""
+        """Delay every link by `delay_s` in each direction."""
         self.delay(combinations(self._members, 2), delay_s)
 
     async def _serve(self, member: Member, reader: StreamReader, writer: StreamWriter) -> None:

@@ -15,7 +15,7 @@ from tests.tools.lab.cluster import MAX_RUN_S, Lab, find_program
 from tests.tools.lab.network import PRIVATE, shell
 
 PROGRAMS: Final = ("etcd", "unshare", "ip", "nft")
-"""What every fault needs."""
+"""Programs required by every fault."""
 _ISOLATED: Final = "LAB_IS_ISOLATED"
 _Result = TypeVar("_Result")
 
@@ -29,12 +29,12 @@ def require_programs() -> None:
 
 
 def is_isolated() -> bool:
-    """Return whether this process was started by `run_isolated`. The first process of a container was not."""
+    """Return whether this process was started by `run_isolated`, as opposed to being a container's PID 1."""
     return os.getpid() == 1 and _ISOLATED in os.environ
 
 
 def run_isolated(module: str, folder: Path, *arguments: object) -> str:
-    """Run a module, with the new `folder` as its first argument. Returns the last line of its error; "" if none."""
+    """Run a module with the new `folder` as its first argument. Return its last error line, or "" on success."""
     folder.mkdir(parents=True)
     log = folder / "lab.log"
     with log.open("w") as out:

@@ -28,14 +28,14 @@ _STEP_NS: Final = NS // 10
 
 
 def slowdown_of(observations: Sequence[Observation]) -> int:
-    """Return how many times less often than usual a monitor has polled."""
+    """Return the factor by which a monitor's polling was slowed."""
     return max((connection_change(item).slowdown for item in observations if item.kind is Kind.CONNECTION), default=1)
 
 
 def slowed(observations: Sequence[Observation], slowdown: int, shift: int = 0) -> Iterator[Observation]:
-    """Yield what a monitor with this slowdown would have observed, except that it notices failed connections as early.
+    """Yield the observations that a monitor with this slowdown would make. Connection failures are not delayed.
 
-    shift: by how many seconds its polls are earlier; an even number
+    `shift` moves the polls earlier by that many seconds, and must be even.
     """
     phases = [_requested_ns(item) % METRICS_PERIOD_NS // _STEP_NS for item in observations if item.source == METRICS]
     phases = phases or [_requested_ns(item) % NS // _STEP_NS for item in observations if item.source == STATUS]
@@ -82,7 +82,7 @@ def _with_text(observation: Observation, body: object) -> Observation:
 
 
 def _added(skipped: Scrape | None, scrape: Scrape) -> Scrape:
-    """Return a scrape with the increases of the one before it."""
+    """Merge the counter increases from the preceding skipped scrape into `scrape`."""
     if skipped is None:
         return scrape
     if skipped.interval_ms is None or scrape.interval_ms is None:

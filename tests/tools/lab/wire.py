@@ -17,7 +17,7 @@ _TAP_WITHOUT_HEADER: Final = 0x1002
 
 
 class Wire:
-    """The link between a host and the bridge. `round_trip_s` and the share of `loss` can change at any time."""
+    """The link between a host and the bridge. `round_trip_s` and the `loss` rate can change at any time."""
 
     def __init__(self, host: str) -> None:
         self.round_trip_s = self.loss = 0.0

@@ -76,7 +76,7 @@ async def _script(seed: int, lab: Lab) -> None:
 
 
 def read_folder(folder: Path) -> Recording:
-    """Return the recording of a run. Raises `ValueError` if the run is incomplete or useless."""
+    """Return the recording of a run. Raises `ValueError` if the run is incomplete or unusable."""
     lab_truth = read_truth(folder)
     if was_slow_before(lab_truth):
         raise ValueError("run it again: the probe was slow before the first fault")

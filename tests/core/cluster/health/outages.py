@@ -8,7 +8,7 @@ from tests.support.reducer_driver import NS, START_S, THREE
 
 
 def running_for_a_day(nodes: tuple[str, ...] = THREE, writes: int = 50) -> FakeSpecCluster:
-    """Return a cluster whose uptimes are known, and which commits nothing from now on."""
+    """Return a cluster with known uptimes that is idle from now on."""
     cluster = FakeSpecCluster(nodes, writes=writes)
     for node in nodes:
         cluster.report_uptime(node, 86_400)
@@ -32,7 +32,7 @@ def seconds(outage: Outage) -> Mapping[str, float]:
 
 
 def assert_is_proved(outage: Outage, since_s: int, until_s: int) -> None:
-    """Check that the outage has ended, has the true times to within about two statuses, and is not overstated."""
+    """Assert that the outage has ended, is accurate to about two status periods, and is not overstated."""
     times = seconds(outage)
     assert outage.is_proved is True
     assert outage.verb == "stopped"

@@ -19,7 +19,7 @@ FIVE = (*THREE, "node4", "node5")
 
 
 class FakeSpecCluster(ReducerDriver):
-    """A cluster with one gateway per node, whose leader node1 has committed for 30 s, unless it is idle."""
+    """A cluster with one gateway per node. Unless it is idle, the leader node1 has been committing for 30 s."""
 
     def __init__(
         self,
@@ -40,7 +40,7 @@ class FakeSpecCluster(ReducerDriver):
         self.run(30)
 
     def run(self, seconds: int) -> list[ClusterHealth]:
-        """Return the health of each second. `own` replaces parts of a node's status."""
+        """Advance the clock and return the health at each second. `own` overrides fields in a node's status."""
         health_history = []
         for _second in range(seconds):
             if self.now_ns // NS % 5 == 0:
@@ -52,7 +52,7 @@ class FakeSpecCluster(ReducerDriver):
         return health_history
 
     def write(self, *counts: int) -> list[ClusterHealth]:
-        """Commit so many entries before each of the next statuses, and then none. Return the health of each second."""
+        """Commit `counts[i]` entries in the i-th status period, then stop writing. Return the health at each second."""
         health_history = []
         for count in counts:
             self.writes = count
@@ -67,7 +67,7 @@ class FakeSpecCluster(ReducerDriver):
         )
 
     def report(self, node: str) -> None:
-        """Send a `status` message, or for a `failing` node the guide's `error` in its place."""
+        """Send a `status` message, or the documented `error` message if the node is in `failing`."""
         if node in self.failing:
             self.frame(address_of(node), "error", {"error": "Failed to retrieve cluster status"})
             return
@@ -79,7 +79,7 @@ class FakeSpecCluster(ReducerDriver):
         self.frame(address_of(node), "status", data, timestamp=format_timestamp(self.now_ns))
 
     def fail(self, nodes: Collection[str], cause: Cause = Cause.REFUSED, diagnosis: Diagnosis = Diagnosis.NONE) -> None:
-        """Close the connections, and let the next attempts fail."""
+        """Close the connections and fail the reconnection attempts."""
         for node in nodes:
             self.silent.add(node)
             self.phase(address_of(node), Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
@@ -87,19 +87,19 @@ class FakeSpecCluster(ReducerDriver):
             self.see(connection_observation(address_of(node), 1, self.now_ns, change))
 
     def reconnect(self, nodes: Collection[str]) -> None:
-        """Open the connections again, and send a status on each."""
+        """Reopen the connections and send a status on each."""
         for node in nodes:
             self.silent.discard(node)
             self.live(address_of(node))
             self.report(node)
 
     def elect(self, leader: str, term: int) -> None:
-        """Let the next statuses show a new leader."""
+        """Report a new leader in subsequent statuses."""
         for node in self.nodes:
             self.own[node] = {"state": "Leader" if node == leader else "Follower", "term": term, "leader": leader}
 
     def alerts(self) -> list[tuple[int, str]]:
-        """Return the second of the run and the level of each notification."""
+        """Return each notification's time, in seconds into the run, and its level."""
         _rows, history = replay_with_history(self.observations, self.observations[0].received_ns)
         return [(round(alert.at), alert.level) for alert in history.sent() if alert.is_about_cluster]
 

@@ -30,7 +30,7 @@ def at(second: int) -> int:
 
 
 def updated(state: ClusterState, verdict: WriteVerdict, since_s: int, until_s: int, **fields: Any) -> Outage:
-    """Return what becomes of an open outage while no leader is known."""
+    """Update an ongoing outage while no leader is known, and return the result."""
     outage = Outage(TimeBounds(at(since_s), at(since_s)), at(until_s), **fields)
     return update_outages(Evidence(replace(state, outages=(outage,))), Leadership(), verdict, is_elected=False)[0]
 

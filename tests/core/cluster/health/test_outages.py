@@ -1,6 +1,6 @@
 """Tests for outage start times and durations, and for outages inferred from uptimes.
 
-Times are seconds of the run. `FakeSpecCluster` has run for 30 s, with a status every 5 s.
+Times are seconds into the run. `FakeSpecCluster` has run for 30 s, with a status every 5 s.
 """
 
 import pytest
@@ -64,7 +64,7 @@ def test_uptimes_after_next_commits_confirm_outage() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("uptime_after_s", range(5))
 def test_restarts_while_disconnected_confirm_no_outage(uptime_after_s: int) -> None:
-    """The nodes had run for a while when the monitor saw them again, so their start did not end the silence."""
+    """The nodes had been up for a while when the monitor reconnected, so their restart did not end the silence."""
     cluster = running_for_a_day(writes=0)
     cluster.run(uptime_after_s)
     for node in THREE:

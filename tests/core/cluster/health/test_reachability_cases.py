@@ -51,7 +51,10 @@ NEEDED_BY: Final = {
     "just_added": "go-peer-added-and-removed",
     "connecting": "damaged-wal",
 }
-"""The recording of each case. The text beside it has the verdicts, so deleting the case fails its replay."""
+"""The recording that covers each case.
+
+The accompanying text file lists the expected health, so removing the case makes the replay fail.
+"""
 WITHOUT_RECORDING: Final = {"unanswered_by_one", "reported_stopped", "deserted_leader", "slow_link"}
 
 
@@ -72,7 +75,7 @@ def test_removing_case_changes_replay(name: str, run: str, monkeypatch: pytest.M
 
 
 def evaluate_member(state: ClusterState, node: str, leadership: Leadership | None = None) -> MemberHealth:
-    """Return what the present reports show about a member, whatever was said before."""
+    """Evaluate a member's health from the current reports, ignoring earlier evaluations."""
     evidence = Evidence(replace(state, health=replace(state.health, members={})))
     return assess_members(evidence, leadership or find_leadership(evidence))[node]
 

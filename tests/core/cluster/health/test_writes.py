@@ -12,7 +12,7 @@ from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, late
 
 
 def lead(driver: ReducerDriver, commit: int, last_log: int) -> Writes:
-    """Return the verdict one period after a status of the leader, which hears both followers."""
+    """Return the write availability one period after a status from a leader in contact with both followers."""
     indices = {"last_log": last_log, "last_log_term": 1, "commit_index": commit, "applied_index": commit}
     peers = [{"id": node, "latency": {"last_contact_unix": driver.now_ns // NS}} for node in THREE[1:]]
     driver.real_status("node1", "Leader", indices=indices, peers=peers)

@@ -8,7 +8,7 @@ from tests.support.reducer_driver import STOPPED, ReducerDriver, three_node_driv
 
 
 def election() -> ReducerDriver:
-    """Play a cluster: node1 is down, node3 is elected, node1 comes back."""
+    """Simulate an election: node1 goes down, node3 is elected, and node1 recovers."""
     driver = three_node_driver()
     driver.wait(20)
     driver.beat()

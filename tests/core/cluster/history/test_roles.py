@@ -19,7 +19,7 @@ Roles = list[tuple[str, int | None, int, int]]
 
 
 def roles_of(driver: ReducerDriver, node: str) -> Roles:
-    """Return role, term, first and last second of each span."""
+    """Return `(role, term, start, end)` for each span, with times in seconds."""
     return [
         (interval.role.value, interval.term, (interval.since_ns - START_NS) // NS, (interval.until_ns - START_NS) // NS)
         for interval in role_intervals(driver.state.role_spans[node], driver.now_ns)
@@ -98,7 +98,7 @@ def test_role_history_stays_the_same_object_if_no_role_changes() -> None:
 
 
 def record_roles(spans: Mapping[str, Spans], at_ns: int, term: int = 1, **roles: Role) -> Mapping[str, Spans]:
-    """Return the spans after a view with these members."""
+    """Record the given member roles and return the updated spans."""
     health = ClusterHealth(members={name: MemberHealth(name, role) for name, role in roles.items()})
     nodes = {
         name: NodeState(name, term=term if role is Role.CANDIDATE else 1, is_stale=False)
@@ -136,7 +136,7 @@ def test_earliest_removed_node_history_is_evicted() -> None:
 
 
 def leaders_of(driver: ReducerDriver) -> list[tuple[str | None, bool, int, int]]:
-    """Return leader, whether it is known, first and last second of each period."""
+    """Return `(leader, is_known, start, end)` for each period, with times in seconds."""
     return [
         (lead.leader, lead.is_known, (lead.since_ns - START_NS) // NS, (lead.until_ns - START_NS) // NS)
         for lead in leadership_intervals(driver.state)
@@ -144,7 +144,7 @@ def leaders_of(driver: ReducerDriver) -> list[tuple[str | None, bool, int, int]]
 
 
 def election() -> ReducerDriver:
-    """Play a cluster with node1 as leader for 10 s, none for 5 s, and node2 for 5 s."""
+    """Simulate a cluster that is led by node1 for 10 s, leaderless for 5 s, then led by node2 for 5 s."""
     driver = three_node_driver()
     driver.wait(5)
     driver.beat()

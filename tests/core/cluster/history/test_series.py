@@ -155,7 +155,7 @@ def by_rest(p50: float, votes: int = 2) -> dict[str, Any]:
 
 
 def mixed_latency(p50: float) -> dict[str, Any]:
-    """Return the mix of all RPCs to node2 in the status of a Go gateway (wire.md §3.1)."""
+    """Return Go gateway status fields with the combined latency of all RPCs to node2 (wire.md §3.1)."""
     payload = {"p50_latency_ms": p50, "avg_latency_ms": p50, "sample_count": 11, "reachable": True}
     return {"peers": [{"id": "node2", "latency": payload}, {"id": "node3"}]}
 
@@ -380,12 +380,12 @@ def test_close_statuses_do_not_zero_commit_rate() -> None:
 
 
 def beat(driver: ReducerDriver, number: int) -> None:
-    """Return the leader's status of this period. Ten entries per second are committed."""
+    """Receive the leader's status for period `number`, at a commit rate of ten entries per second."""
     numbered_status(driver, "node1", number + 1, number, state="Leader", commit_index=50 * number)
 
 
 def at_one_go(driver: ReducerDriver, numbers: range) -> None:
-    """Receive them a tenth of a millisecond apart."""
+    """Receive the given statuses in a burst, 0.1 ms apart."""
     for number in numbers:
         driver.now_ns += 100_000
         beat(driver, number)

@@ -15,7 +15,7 @@ from helios_protocol.timestamps import NS
 
 
 class Demo:
-    """The simulation with the messages of the demo gateway, folded without a socket."""
+    """A simulation that feeds the demo gateway's messages to the reducer without a socket."""
 
     def __init__(self, seed: int = 1, delay_s: float = 0.000_25) -> None:
         simulation = Simulation(seed=seed, is_stable=True, network_profile=NetworkProfile(delay_s))
@@ -33,7 +33,7 @@ class Demo:
         self.incidents |= {event.body.key: event.body for event in events if isinstance(event.body, Incident)}
 
     def run(self, seconds: int) -> None:
-        """Let simulated time pass."""
+        """Advance simulated time."""
         for _ in range(seconds):
             for node in self.cluster.members():
                 if self._second % 5 == 0:
@@ -49,5 +49,5 @@ class Demo:
             self._second += 1
 
     def descriptions(self) -> list[IncidentDescription]:
-        """Return the stories as a recording would have them."""
+        """Return the incident descriptions as they would appear for a recording."""
         return [describe_incident(item, ClusterState(), UTC, self.state.now_ns) for item in self.incidents.values()]

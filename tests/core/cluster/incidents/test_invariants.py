@@ -35,7 +35,7 @@ CRITICAL: Final = ("no_leader", "data_lost")
 
 
 class Findings:
-    """Groups given findings about a cluster whose reports always look current, and checks its alerts."""
+    """Test driver that groups findings into incidents and evaluates alerts. Reports never appear stale."""
 
     def __init__(self) -> None:
         self.state = FakeEtcdCluster().state
@@ -44,7 +44,7 @@ class Findings:
         self.incidents: dict[tuple[str, int], Incident] = {}
 
     def hold(self, ticks: int, *finding_specs: str, tick_s: int = 1) -> list[Alert]:
-        """Find these, such as `stopped a`, at each tick. Return the notifications."""
+        """Report the given findings, such as `stopped a`, at each tick. Return the notifications."""
         findings = [
             Finding(
                 cause=cause,

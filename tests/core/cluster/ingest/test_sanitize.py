@@ -30,7 +30,7 @@ FORGED: Final = "x\nHealthy\r\x1b[2J\x9b\u202e\u2028"
 
 
 def texts(value: Any) -> Iterator[str]:
-    """Yield all texts in a value, except for the observations, which keep the original."""
+    """Yield all strings in a value, skipping observations because they keep the raw text."""
     match value:
         case str():
             yield value

@@ -29,7 +29,7 @@ START_NS = 1_800_000_000 * NS
 
 
 class ConnectionDriver:
-    """A connection, its clock, and its changes so far. With a `token` there is no login by default."""
+    """Test driver that controls a connection's clock and records its changes. A `token` disables login by default."""
 
     def __init__(
         self,
@@ -53,7 +53,7 @@ class ConnectionDriver:
         self.changes: list[ConnectionChange] = []
 
     def give(self, event: Input, *, after_s: float = 0) -> list[Effect]:
-        """Pass an input. Return the effects except the announcements, which are added to `changes`."""
+        """Feed an input to the connection and return the effects. `Announce` effects go to `changes` instead."""
         self.now_ns += int(after_s * NS)
         effects = self.connection.step(event, self.now_ns)
         self.changes += [effect.change for effect in effects if isinstance(effect, Announce)]
@@ -81,7 +81,7 @@ class ConnectionDriver:
         assert self.connection.phase is Phase.LIVE
 
     def live_for(self, seconds: float) -> list[Effect]:
-        """Receive frames for so long, and wake the connection at its deadlines. Return all effects."""
+        """Receive frames for `seconds`, waking the connection at its deadlines. Return all effects."""
         effects: list[Effect] = []
         until_ns = self.now_ns + int(seconds * NS)
         while (deadline_ns := self.connection.deadline_ns) is not None and deadline_ns <= until_ns:
@@ -104,7 +104,7 @@ class ConnectionDriver:
         return effects
 
     def block(self) -> None:
-        """Block only the WebSocket, until the status is polled over REST."""
+        """Block only the WebSocket, so that the connection falls back to REST polling."""
         [request] = self.lose(Cause.NOT_HELIOS, "400 Bad Request") or self.wake()
         assert isinstance(request, StartRead)
         self.give(ReadEnded(request.number, 200))
@@ -121,7 +121,7 @@ class ConnectionDriver:
         raise AssertionError("nothing is read")
 
     def poll_status(self, status: int | None, failure: Failure | None = None) -> list[Effect]:
-        """End the next status request with this result."""
+        """Complete the next status request with the given result."""
         request = self.until_read()
         assert request.call is RestCall.STATUS
         return self.give(ReadEnded(request.number, status, failure))

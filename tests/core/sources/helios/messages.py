@@ -1,4 +1,4 @@
-"""Messages of a gateway, as text."""
+"""Raw gateway messages for tests."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""A small gateway whose responses are set by the test, and a session that is connected to it."""
+"""A minimal gateway with scripted responses, and helpers for connecting a session to it."""
 
 import asyncio
 import contextlib
@@ -62,10 +62,10 @@ async def cut_off(request: web.Request) -> None:
 
 
 class SmallGateway:
-    """A gateway whose responses are set by the test. The last response of a list is repeated.
+    """A gateway with scripted responses. The last response in each list repeats.
 
-    rest:     the responses of each REST path; 404 without any
-    swallows: the REST paths that get no response
+    rest:     responses by REST path; other paths return 404
+    swallows: REST paths that never respond
     """
 
     def __init__(self, hold: Hold = hold_politely) -> None:
@@ -110,7 +110,7 @@ class SmallGateway:
         )
 
     async def until_asked(self, call: str, times: int = 1) -> None:
-        """Wait until this request has arrived so often."""
+        """Wait until the request has been received the given number of times."""
         await until(lambda: self.calls.count(call) >= times, self._asked)
 
     async def _answer_rest(self, request: web.Request) -> web.StreamResponse:
@@ -138,7 +138,7 @@ class SmallGateway:
 
 
 def next_of(answers: deque[tuple[int, str]]) -> tuple[int, str]:
-    """Return the next response. The last one is repeated; without any it is a success."""
+    """Return the next response, repeating the last one. Defaults to an empty 200 response."""
     if not answers:
         return (200, "")
     return answers[0] if len(answers) == 1 else answers.popleft()
@@ -164,7 +164,7 @@ class SessionWatcher:
 
     @property
     def changes(self) -> list[ConnectionChange]:
-        """Return the changes of the connection so far."""
+        """Return the connection changes so far."""
         return [connection_change(observation) for observation in self.seen if observation.kind is Kind.CONNECTION]
 
     @property
@@ -173,16 +173,16 @@ class SessionWatcher:
         return [observation for observation in self.seen if observation.kind is Kind.REST]
 
     def texts(self, kind: Kind) -> list[str]:
-        """Return the texts of this kind so far."""
+        """Return the text of each observation of the given kind."""
         return [observation.text for observation in self.seen if observation.kind is kind]
 
     def jump(self, session: HeliosSession, seconds: float) -> None:
-        """Advance the clock by this time."""
+        """Advance the clock by `seconds`."""
         self.jumped_ns += int(seconds * NS)
         session.subscribe(ALL_TOPICS)
 
     async def until_phase(self, phase: Phase) -> ConnectionChange:
-        """Wait until the connection has this phase. Return the last change."""
+        """Wait until the connection reaches `phase`, and return the last change."""
         await self.until(lambda: bool(self.changes) and self.changes[-1].phase is phase)
         return self.changes[-1]
 
@@ -229,6 +229,6 @@ async def watched(
 
 
 def text_frame(payload: bytes, *, opcode: int, is_final: bool) -> bytes:
-    """Return the bytes of a server's frame that aiohttp's server cannot send."""
+    """Build a raw server frame that aiohttp's server cannot send."""
     assert len(payload) < 126
     return bytes([opcode | (0x80 if is_final else 0), len(payload)]) + payload

@@ -40,7 +40,7 @@ BODIES: dict[str, Body] = {
     "custom_metrics": CustomMetrics({"request_count": Metric("counter", 1500, "Total number of requests")}),
     "error": ServerError("Failed to retrieve cluster status"),
 }
-"""What the examples of the guide are decoded to."""
+"""Expected decoded bodies for the examples in the protocol docs."""
 
 
 @pytest.mark.parametrize("message_type", EXAMPLES)

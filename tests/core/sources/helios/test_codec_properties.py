@@ -1,6 +1,6 @@
 """Any input can be decoded to a value, and invalid parts do not affect valid ones.
 
-`HELIOS_FUZZ=1` tries 120 000 messages; `make test` a few hundred, always the same.
+`HELIOS_FUZZ=1` tries 120,000 messages, while `make test` uses a fixed set of a few hundred.
 """
 
 import json
@@ -32,7 +32,7 @@ OUR_LATENCY: Final = {
 
 
 def unlike_ones(frames: list[str]) -> list[str]:
-    """Return one message of each type and set of keys."""
+    """Deduplicate messages by type and key set."""
     kinds = {}
     for raw in frames:
         frame = json.loads(raw)
@@ -93,7 +93,7 @@ def test_any_valid_json_is_decoded_as_a_message(message_type: str, body_type: st
 
 
 def places(value: Any, path: tuple[str | int, ...] = ()) -> list[tuple[str | int, ...]]:
-    """Return the paths of everything in a value."""
+    """Return the paths of all nested values."""
     match value:
         case dict():
             inner = list(value.items())
@@ -126,7 +126,10 @@ def mutate(frame: dict[str, Any], data: st.DataObject) -> None:
 
 
 def core(frame: dict[str, Any]) -> str | None:
-    """Return node, role and term of a status as text, because 1 equals True in Python; None if they are not valid."""
+    """Return a status's node, role and term, or None if they are invalid.
+
+    The result is a string because `1 == True` in Python.
+    """
     data = frame.get("data")
     if not isinstance(data, dict):
         return None

@@ -1,7 +1,7 @@
 """Invariants of a connection, checked on long random walks through its inputs.
 
 Hypothesis's state machines do not reach the interesting states, such as a token renewal in progress while the socket
-closes. `HELIOS_FUZZ` makes more walks.
+closes. `HELIOS_FUZZ` increases the number of walks.
 """
 
 import random
@@ -50,7 +50,7 @@ pytestmark = pytest.mark.slow
 
 ENDS: Final = frozenset({Phase.IDLE, Phase.REJECTED, Phase.CLOSED})
 CLOSED: Final = [Cause.SERVER_CLOSED, Cause.LOGIN_EXPIRED, Cause.REVOKED, Cause.TOO_SLOW, Cause.TOO_MANY]
-"""The causes with which an open socket can close."""
+"""Possible close causes for an open socket."""
 CAUSES: Final = [cause for cause in Cause if cause not in {Cause.NONE, Cause.ASKED, *CLOSED[1:]}]
 LIVES_S: Final = [None, -1.0, 0.5, 5.0, 20.0, 900.0]
 CAUSES_BY_STATUS: Final = {
@@ -97,12 +97,12 @@ class _Simulation:
         self.resumed = 0
 
     def walk(self) -> None:
-        """Do one random thing that can happen now."""
+        """Perform a random action that is valid in the current state."""
         self.rng.choice(self.possible_actions())()
         self.check()
 
     def possible_actions(self) -> list[Callable[[], None]]:
-        """Return what can happen now; likely things are repeated."""
+        """Return the currently valid actions, repeating likely ones to weight them."""
         things = [self.user_connects, self.user_subscribes, self.user_polls, self.time_passes]
         things += [self.deadline_has_not_passed, self.late_input_arrives]
         if self.rng.random() < 0.3:
@@ -124,14 +124,14 @@ class _Simulation:
         return things
 
     def step(self, event: Input) -> None:
-        """Pass an input, and carry out the effects."""
+        """Feed an input to the connection and execute the effects."""
         effects = self.connection.step(event, self.now_ns)
         assert len(effects) <= 6
         for effect in effects:
             self.carry_out(effect)
 
     def carry_out(self, effect: Effect) -> None:
-        """Note what is in progress, and check that the effect is allowed."""
+        """Assert that the effect is allowed, and track in-flight operations."""
         match effect:
             case LogIn(call) | Refresh(call):
                 assert self.login is None, "two logins at once"
@@ -183,7 +183,7 @@ class _Simulation:
                     assert least_s * NS <= change.retry_at_ns - self.now_ns <= MAX_BACKOFF_S * NS
 
     def count_request(self) -> None:
-        """Count requests: without a command or a deadline, there may be only a few in a row."""
+        """Count a request, and assert that only a few occur in a row without a command or deadline."""
         self.requests += 1
         assert self.requests <= 10, "too many requests in a row"
 
@@ -301,7 +301,7 @@ class _Simulation:
             assert self.connection.phase is self.phase_after(cause, is_first=is_first)
 
     def last_of_the_socket(self) -> ResumeCursor | None:
-        """Return the position of the last message; None if the gateway does not number its messages."""
+        """Return the last message's resume cursor, or None if the gateway sends no sequence numbers."""
         if not self.has_accepted or self.rng.random() < 0.3:
             return None
         self.seq += self.rng.randrange(1, 9)
@@ -337,7 +337,7 @@ class _Simulation:
         assert not self.connection.accept_frame(epoch, self.now_ns)
 
     def check(self) -> None:
-        """Check that something will happen next unless the connection has ended, and that the phase is right."""
+        """Assert that the connection has either ended or can make progress, and that its phase is consistent."""
         phase = self.connection.phase
         in_progress = (self.login, self.read, self.socket)
         is_waiting = self.connection.deadline_ns is not None or any(item is not None for item in in_progress)

@@ -39,7 +39,7 @@ FAILURES = st.builds(Failure, st.sampled_from(CAUSES), retry_after_s=st.sampled_
 
 
 class Network:
-    """Answers the requests of a connection that has worked: first as planned, and then as a working gateway."""
+    """Fake network for an established connection. Returns scripted results, then acts as a healthy gateway."""
 
     def __init__(self, answers: list[Failure | None], token: str) -> None:
         self.driver = live(token=token)
@@ -48,7 +48,7 @@ class Network:
         self._retries = RetryScheduler(has_user=True)
 
     def pass_second(self) -> None:
-        """Break an open socket if a failure is next, and let the timers run."""
+        """Advance one second and run the timers, closing an open socket if the next scripted result is a failure."""
         driver = self.driver
         connection = self.driver.connection
         driver.now_ns += NS

@@ -1,4 +1,4 @@
-"""The values of a histogram, which the Go gateway sends only if it is requested by name."""
+"""Histogram values, which the Go gateway sends only when the histogram is requested by name."""
 
 import json
 

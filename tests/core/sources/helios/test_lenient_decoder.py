@@ -1,4 +1,4 @@
-"""Messages of both APIs, with parts that are missing, empty or of a wrong type (wire.md §3 and §6)."""
+"""Decoding messages from both APIs with missing, empty or mistyped fields (wire.md §3 and §6)."""
 
 import json
 from pathlib import Path
@@ -36,7 +36,7 @@ from helios_protocol.messages import (
 from tests.support.captured_frames import captured_data, captured_frames
 
 WRONG: list[Any] = [None, {}, [], "x", 5, True, [[]], [None]]
-"""Values that can be in the place of a part."""
+"""Values to substitute for parts of a message."""
 S = {"count": 3, "avg_value_ms": 1.5, "min_value_ms": 1, "max_value_ms": 2}
 STATS = Stats(3, 1.5, 1.0, 2.0)
 COUNTER = {"type": "counter", "value": 7}

@@ -20,7 +20,7 @@ Message = dict[str, Any]
 
 
 class Node:
-    """Reads the messages about one node. Times are seconds since the epoch."""
+    """Test driver that parses one node's messages. Times are seconds since the epoch."""
 
     def __init__(self) -> None:
         self.memory = ReaderState(is_live=True)
@@ -36,17 +36,17 @@ class Node:
         return reading
 
     def receive(self, second: float, frame: Message, **envelope: object) -> ParseResult[ReaderState]:
-        """Read a message, with more fields in its envelope."""
+        """Read a message with extra envelope fields."""
         return self.see(Observation("gateway", self.epoch, int(second * NS), Kind.FRAME, json.dumps(frame | envelope)))
 
     def reconnect(self, second: int) -> None:
-        """Lose the connection, and open the next one."""
+        """Drop the connection and reconnect."""
         self.epoch += 1
         for phase in (Phase.BACKOFF, Phase.LIVE):
             self.see(connection_observation("gateway", self.epoch, second * NS, ConnectionChange(phase)))
 
     def lead(self, second: float, **figures: float) -> Contact:
-        """Receive a leader's status with these figures about its peer, and return the contact with that peer."""
+        """Receive a leader status with the given peer statistics, and return the peer's `Contact`."""
         self.receive(second, status(peers=[{"id": "b", "latency": {"last_contact_unix": int(second)} | figures}]))
         assert self.report.contacts is not None
         return self.report.contacts.value["b"]
@@ -210,7 +210,10 @@ RESTARTS: dict[str, tuple[dict[int, Any], tuple[int, int, int] | None, list[int]
     "node not yet known": (RUNNING | {105: None, 110: uptime(2)}, None, [95, 100]),
     "another node": (RUNNING | {105: None, 110: uptime(2), 111: status(node_id="b")}, None, [111]),
 }
-"""The messages by second, with None for a reconnect; the `Restart` in seconds; the seconds of the kept statuses."""
+"""Test cases as `(messages by time, expected Restart, retained status times)`.
+
+Times are in seconds. A None message represents a reconnect.
+"""
 
 
 @pytest.mark.parametrize("case", RESTARTS)

@@ -58,7 +58,7 @@ def behind_a_proxy(*, status: int = 200, text: str = BODY) -> SmallGateway:
 
 
 async def until_answered(watcher: SessionWatcher, session: HeliosSession, number: int) -> None:
-    """Advance the clock in steps that allow for pings, until there are so many REST responses."""
+    """Advance the clock until `number` REST responses have arrived, in steps small enough to allow pings."""
     while len(watcher.answers) < number:
         initial_count = len(watcher.seen)
         watcher.jump(session, 1.2)

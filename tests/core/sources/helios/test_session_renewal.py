@@ -1,4 +1,4 @@
-"""A gateway may close a socket when its token expires, so a session moves to a new one before that."""
+"""A session switches to a new socket before its token expires, since the gateway may close the old one."""
 
 import asyncio
 import json
@@ -27,7 +27,7 @@ LOGIN = Credentials(USERNAME, PASSWORD)
 
 
 async def pass_time(watcher: SessionWatcher, session: HeliosSession, seconds: int) -> None:
-    """Advance the clock in steps that do not look like a dead connection."""
+    """Advance the clock in steps small enough to avoid dead connection detection."""
     for _step in range(seconds // 5):
         frames = len(watcher.texts(Kind.FRAME))
         watcher.jump(session, 5)
@@ -60,7 +60,7 @@ async def test_each_message_arrives_once_while_tokens_are_renewed() -> None:
 
 
 async def start_renewal(watcher: SessionWatcher, session: HeliosSession) -> None:
-    """Advance the clock to the renewal of a token of 10 s."""
+    """Advance the clock until a 10 s token is due for renewal."""
     await watcher.until_phase(Phase.LIVE)
     watcher.jump(session, 9)
 

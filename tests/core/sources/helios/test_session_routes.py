@@ -30,7 +30,7 @@ PROXY_LOGIN = "ada:proxy-secret"
 
 @pytest.fixture(autouse=True)
 def environment(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Remove proxy settings of the machine that runs the tests."""
+    """Clear the host's proxy settings."""
     for name in ("http_proxy", "https_proxy", "all_proxy", "no_proxy"):
         monkeypatch.delenv(name, raising=False)
         monkeypatch.delenv(name.upper(), raising=False)

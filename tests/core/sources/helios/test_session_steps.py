@@ -25,7 +25,7 @@ SUBSCRIBE = subscribe_frame(ALL_TOPICS)
 
 
 class StillWatcher(SessionWatcher):
-    """Its clock moves only by jumps, and by `frame_ns` for each frame."""
+    """A watcher whose clock advances only on explicit jumps, and by `frame_ns` per frame."""
 
     def __init__(self, frame_ns: int = 0) -> None:
         super().__init__()
@@ -44,7 +44,7 @@ class StillWatcher(SessionWatcher):
 
 
 class ManualGateway(SmallGateway):
-    """Sends only what the test sends on its sockets. Its tokens last 10 s."""
+    """A gateway whose sockets are driven manually by the test. Tokens expire after 10 s."""
 
     def __init__(self) -> None:
         super().__init__(self._listen)
@@ -58,7 +58,7 @@ class ManualGateway(SmallGateway):
             texts += [frame.data]
 
     async def expect(self, number: int, *expected: str) -> web.WebSocketResponse:
-        """Wait until a socket has received exactly these further messages, and return it."""
+        """Wait until a socket's new messages are exactly `expected`, and return the socket."""
         await until(lambda: len(self._sockets) > number)
         ws, texts = self._sockets[number]
         await until(lambda: len(texts) >= len(expected))

@@ -26,7 +26,7 @@ NONE: Final[frozenset[RestCall]] = frozenset()
 
 
 class _SchedulerDriver:
-    """A scheduler, its clock, and the start of each request."""
+    """Test driver that controls a scheduler's clock and records when each request starts."""
 
     def __init__(self, polled_calls: frozenset[RestCall] = ALL) -> None:
         self.scheduler = PollScheduler()
@@ -46,7 +46,7 @@ class _SchedulerDriver:
     def answer(
         self, status: int | None = 200, *, after_s: float = 0.0, required_calls: frozenset[RestCall] = NONE
     ) -> None:
-        """Start the next request, and end it with this status."""
+        """Start the next request and complete it with `status`."""
         request = self.start(required_calls)
         self.now_ns += int(after_s * NS)
         assert self.scheduler.end(request.number, status, self.now_ns) is request

@@ -37,7 +37,7 @@ SOURCES = pytest.mark.parametrize("source", ["helios", "etcd"])
 
 @asynccontextmanager
 async def serving(source: str, respond: Callable[[str], str] = str) -> AsyncIterator[tuple[int, list[str]]]:
-    """Serve an error for a login, made from its body. Yield the port, and the bodies of all logins."""
+    """Serve login errors built from the request body. Yield the port and the list of login bodies received."""
     logins: list[str] = []
 
     async def handle(request: web.Request) -> web.Response:

@@ -1,4 +1,4 @@
-"""A proxy that responds instead of a gateway or a member is named, and its page is not shown."""
+"""When a proxy responds in place of a gateway or member, the error identifies the proxy and omits its page."""
 
 from contextlib import AsyncExitStack
 from unittest.mock import AsyncMock

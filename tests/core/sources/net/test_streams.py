@@ -56,7 +56,7 @@ async def test_cancel_at_end_of_handshake_closes_stream(silent_server: Address) 
 async def test_reset_by_the_server_is_no_internal_error(
     caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The loop of Windows then shuts the socket down. That fails on Windows itself, but not under Wine."""
+    """After a reset, the Windows event loop shuts down the socket, which fails on Windows but not under Wine."""
     monkeypatch.setattr(socket.socket, "shutdown", Mock(side_effect=ConnectionResetError))
     receiver = Receiver()
     with socket.create_server(("127.0.0.1", 0)) as listener:

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from helios_desktop.core.sources.net.x509 import X509, read_der, read_pem
 
 FROM, UNTIL = datetime(1999, 1, 2, tzinfo=UTC), datetime(2060, 3, 4, tzinfo=UTC)
-"""DER has one form for the years before 2050, and another for the later ones."""
+"""Validity dates that cover both DER time encodings: before 2050, and from 2050 on."""
 ISSUED = trustme.CA(organization_name="Ours").issue_cert(
     "one.example", "::1", "ada@example.com", common_name="one\n\x1b[2J", not_before=FROM, not_after=UNTIL
 )

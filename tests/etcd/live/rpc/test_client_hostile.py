@@ -35,7 +35,7 @@ from tests.support.examples import examples
 
 @asynccontextmanager
 async def client_of(respond: Respond) -> AsyncIterator[EtcdClient]:
-    """Yield a client of such a member. Fail if the loop reports an error meanwhile."""
+    """Yield a client for a member that replies using `respond`. Fail if the event loop reports an error."""
     errors: list[object] = []
     asyncio.get_running_loop().set_exception_handler(lambda _loop, context: errors.append(context))
     async with serving(respond) as (port,):
@@ -49,7 +49,7 @@ async def client_of(respond: Respond) -> AsyncIterator[EtcdClient]:
 
 
 async def failure_of(respond: Respond, call: Call = Call.STATUS, timeout_s: float = 60) -> Failure:
-    """Return why a call fails, after checking that the next one works."""
+    """Return a call's failure, after checking that the next call succeeds."""
     async with client_of(lambda request: healthy_response(request) if request.number else respond(request)) as client:
         with pytest.raises(CallError) as exc_info:
             await client.read(call, timeout_s)

@@ -61,7 +61,7 @@ def test_only_common_member_of_failing_links_is_named() -> None:
 
 
 def after_power_loss(stale: str) -> FakeEtcdCluster:
-    """Member c has just come back, and these members keep their old connections to it."""
+    """Return a cluster in which c has just restarted and the `stale` members still hold old connections to it."""
     cluster = FakeEtcdCluster(calm_s=20)
     cluster.fail("c", Cause.TIMEOUT)
     cluster.run(20)

@@ -11,7 +11,7 @@ from tests.support.etcd.fake_cluster import QUOTA, FakeEtcdCluster
 pytestmark = pytest.mark.slow
 
 Course = Callable[[int], tuple[float, int, int | None]]
-"""By the second: the megabytes in use, the keys, and for how many seconds the history goes back; None for all."""
+"""Maps a time in seconds to (megabytes in use, key count, seconds of retained history or None if unlimited)."""
 WRITES_PER_S = 100
 
 

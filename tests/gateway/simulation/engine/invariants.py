@@ -33,9 +33,10 @@ class _LastState:
 
 
 class Safety:
-    """Checks the safety properties after each step, if a simulation gets it as `inspect`. Raises `ViolationError`.
+    """A simulation `inspect` hook that checks the safety properties after each step. Raises `ViolationError`.
 
-    committed: all committed entries, starting with index 1
+    Attributes:
+        committed: All committed entries, starting at index 1.
     """
 
     def __init__(self) -> None:

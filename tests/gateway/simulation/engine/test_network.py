@@ -14,7 +14,7 @@ def network(profile: NetworkProfile = PERFECT) -> Network:
 
 
 def loss_rate(network: Network, sender: str = "a", receiver: str = "b") -> float:
-    """Return the share of messages that are dropped."""
+    """Return the fraction of messages that are dropped."""
     return sum(not network.arrivals(sender, receiver, 0.0) for _ in range(4_000)) / 4_000
 
 

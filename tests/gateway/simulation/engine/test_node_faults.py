@@ -20,7 +20,7 @@ from tests.support.go_gateway.reporting_quirks import as_go_gateway
 
 
 def running_cluster(*, settings: RaftSettings | None = None) -> tuple[Simulation, str, str]:
-    """Return a calm cluster that has run for ten seconds, its leader, and a follower."""
+    """Return a stable cluster that has run for ten seconds, its leader, and a follower."""
     simulation = Simulation(seed=2, is_stable=True, settings=settings)
     simulation.advance(10.0)
     leader = leader_of(simulation)

@@ -44,7 +44,7 @@ class Figure8:
         return raft
 
     def campaign(self, node: str) -> None:
-        """Start an election. The requests for votes are not delivered yet."""
+        """Start an election without delivering the vote requests yet."""
         raft = self.raft(node)
         raft.receive(TimeoutNow(node, node, raft.storage.term), self.event_queue.now)
 

@@ -47,7 +47,7 @@ class FakeEnvironment:
 
 
 class SingleServer:
-    """The server "a" of three. Its log has entries with these terms."""
+    """Server "a" in a three-server cluster, with one log entry for each given term."""
 
     def __init__(self, *terms: int, term: int = 0, configuration: Configuration = THREE) -> None:
         storage = Storage(configuration)
@@ -89,13 +89,13 @@ def leader(*terms: int) -> SingleServer:
 
 
 def append(prev: tuple[int, int], *terms: int, term: int = 9, commit: int = 0) -> AppendEntries:
-    """Return a request of "b" with entries that follow the previous (index, term)."""
+    """Return an AppendEntries request from "b" whose entries follow `prev`, an (index, term) pair."""
     entries = tuple(LogEntry(entry_term, None) for entry_term in terms)
     return AppendEntries("b", "a", term, 5, *prev, entries, commit)
 
 
 def vote(term: int, last: tuple[int, int], *, sender: str = "b", is_transfer: bool = False) -> RequestVote:
-    """Return a request of a candidate whose last entry has this (index, term)."""
+    """Return a RequestVote from a candidate whose last log entry is `last`, an (index, term) pair."""
     return RequestVote(sender, "a", term, 5, *last, is_transfer)
 
 

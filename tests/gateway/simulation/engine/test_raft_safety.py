@@ -93,7 +93,7 @@ def random_fault(simulation: Simulation, rng: random.Random) -> ClusterFault:
 
 
 def inject_faults(simulation: Simulation, rng: random.Random, seconds: float) -> None:
-    """Inject random faults for a while. Those that are not possible are skipped."""
+    """Inject random faults for the given duration, skipping any that cannot be applied."""
     end_s = simulation.now_s + seconds
     while simulation.now_s < end_s:
         simulation.advance(rng.choice((0.01, 0.1, 0.3, 0.8)))

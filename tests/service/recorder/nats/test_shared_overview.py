@@ -28,7 +28,7 @@ CONFIG = ClusterConfig("orders", (parse_address("etcd://127.0.0.1:2379"),), Cred
 
 @pytest.fixture(scope="module")
 def snapshots() -> list[tuple[ClusterState, Overview]]:
-    """Return what a watcher knows during an outage, and after it."""
+    """Return a recorder's state and overview during and after an outage."""
     state = ClusterState()
     events = list[Event]()
     moments = []
