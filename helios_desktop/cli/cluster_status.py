@@ -40,7 +40,8 @@ class ClusterStatus:
 
     Args:
         state: The monitor's state.
-        since_ns: Cutoff time. An address counts as silent until it sends a status newer than this.
+        since_ns: An address counts as reporting only if its latest status is newer than this time. Use it to exclude a
+            recorder's stored statuses, which might predate a node restart.
 
     Attributes:
         health: The cluster's health.

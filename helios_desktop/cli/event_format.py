@@ -43,8 +43,8 @@ def warn_of_unknown_types(types: frozenset[str] | None, err: TextIO, *, is_live:
 def line_stream(out: TextIO, *, as_json: bool, colour: bool, is_raw: bool = False) -> TextIO:
     """Return the stream to write event lines to.
 
-    This is normally `out`. Coloured and raw output use the underlying stream, because `out` would escape their control
-    characters.
+    `out` is normally a wrapper that escapes control characters. Coloured text and raw output need those characters, so
+    they get the underlying stream. All other output, including JSON, gets `out` itself.
     """
     return unescaped(out) if is_raw or (colour and not as_json) else out
 

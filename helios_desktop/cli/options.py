@@ -124,7 +124,10 @@ def number(kind: Callable[[str], float], lowest: float, highest: float) -> Calla
 
 
 def names(example: str) -> Callable[[str], frozenset[str]]:
-    """Return a parameter type for a comma-separated list of names."""
+    """Return a parameter type for a comma-separated list of names.
+
+    An empty list is rejected with an error message that suggests `example`.
+    """
 
     def parse(text: str) -> frozenset[str]:
         found = frozenset(name.strip() for name in text.split(",")) - {""}

@@ -227,7 +227,17 @@ def _pop_fields(values: dict[str, Any], options: type[SourceOptions | DemoOption
 def _source(
     names: Sequence[str], connect: str | None, access: SourceOptions, demo: DemoOptions | None
 ) -> ResolvedSource:
-    """Build a `ResolvedSource` from the parsed arguments. Raises `click.UsageError` for invalid combinations."""
+    """Build a `ResolvedSource` from the parsed arguments.
+
+    Args:
+        names: The positional SOURCE arguments.
+        connect: The cluster from `--connect` or `--endpoints`, or None. Unlike SOURCE, it is never treated as a file.
+        access: The connection options, such as login and TLS, and the `--demo` flag.
+        demo: The demo's options, such as `--nodes`, or None if none were given.
+
+    Raises:
+        click.UsageError: SOURCE is empty, or the combination of arguments is invalid.
+    """
     if names and connect is not None:
         raise click.UsageError("use either SOURCE or --connect, not both.")
     name = names[0] if names else connect

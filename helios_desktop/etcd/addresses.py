@@ -39,7 +39,10 @@ def socket_address(text: str) -> Address | None:
 
 
 def etcd_endpoints(text: str) -> str:
-    """Add etcd schemes to an etcdctl `--endpoints` value, so the addresses are recognized as etcd on any port."""
+    """Add etcd schemes to an etcdctl `--endpoints` value, so the addresses are recognized as etcd on any port.
+
+    For example, `a:1234,https://b:1234` becomes `etcd://a:1234,etcds://b:1234`.
+    """
     parts = (part.strip() for part in text.split(",") if part.strip())
     return ",".join(part if _SOCKET.match(part) else _ENDPOINT_SCHEME.sub(_etcd_scheme, part, 1) for part in parts)
 
@@ -49,7 +52,7 @@ def _etcd_scheme(match: re.Match[str]) -> str:
 
 
 def find_proxy(address: Address) -> tuple[str, str]:
-    """Return the name and value of the proxy environment variable that applies to an address.
+    """Return the name and value of the proxy environment variable for an address, or ("", "") if none applies.
 
     Like gRPC, this uses HTTPS_PROXY with or without TLS. NO_PROXY entries may include a port, and `.domain` and
     `*.domain` only match subdomains.

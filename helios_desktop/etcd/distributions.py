@@ -120,7 +120,9 @@ _LAST_LINES: Final = 500
 def log_placeholders(ca_file: str, period: str) -> dict[str, str]:
     """Return the values for the `{log}`, `{whole_log}` and `{unit}` command placeholders.
 
-    Unavailable values are omitted. For example, there is no `unit` if etcd runs in a container.
+    `{log}` is a command that prints etcd's log for `period`, or the last lines of a container's log. `{whole_log}`
+    prints the log without that limit, and `{unit}` is the systemd unit's name. Unavailable values are omitted. For
+    example, there is no `unit` if etcd runs in a container.
 
     Args:
         ca_file: The CA path, which identifies the distribution. If the path is unknown, etcd is assumed to run as the

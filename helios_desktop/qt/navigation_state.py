@@ -158,9 +158,9 @@ class NavigationState:
         return replace(self, row=row, origin=origin)
 
     def with_highlight(self, row: Row | None) -> Self:
-        """Select `row` in response to a click on a graph.
+        """Select the timeline row that corresponds to a click on a graph.
 
-        If `row` is None, the selection is cleared unless the inspector is open.
+        If `row` is None, the current row is deselected, unless the side panel is showing the event details page.
         """
         if row is None:
             return self if self.page == "inspector" else self.with_row(None)

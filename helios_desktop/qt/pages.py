@@ -76,9 +76,11 @@ def source_of(shown: TopLevelView) -> Monitor | Replay | None:
 
 
 def is_same_cluster(source: ClusterSource | None, other: ClusterSource | None) -> bool:
-    """Return whether two sources share the same cluster history.
+    """Return whether two sources represent the same cluster.
 
-    For example, logging in again creates a new monitor for the same cluster.
+    One cluster can have several source objects. For example, logging in again creates a new monitor. Sources match if
+    they use the same journal or recording. If neither has a file, their configurations are compared. None never
+    matches.
     """
     if source is None or other is None or source.recording_path != other.recording_path:
         return False

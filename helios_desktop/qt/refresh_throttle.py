@@ -36,7 +36,11 @@ MAX_DEFERRED: Final = 40
 A larger backlog is unusual, so the next message triggers an early refresh.
 """
 STALL_MS: Final = 300
-"""Refresh delay above which the GUI is logged as unresponsive."""
+"""Threshold for a stalled GUI.
+
+A refresh that is overdue by more than this logs a warning. A refresh that takes longer than this delays the next
+refresh (see `_BACKOFF_FACTOR`).
+"""
 _BACKOFF_FACTOR: Final = 4
 """Length of the pause after a slow refresh, as a multiple of the time that the refresh took.
 

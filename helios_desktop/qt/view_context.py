@@ -63,7 +63,10 @@ class ViewContext(QObject):
     appearance_changed = Signal()
     """Emitted when the theme, time format or system time zone changes."""
     subscriptions_requested = Signal()
-    """Emitted when the user clicks "Turned off" to open the subscription controls."""
+    """Emitted to open the subscription controls.
+
+    A value whose subscription is off is displayed as "Turned off". Clicking that text emits this signal.
+    """
     file_written = Signal(str, object)
     """Emitted with a confirmation message and a `Path` when the user saves a file."""
     notes_changed = Signal()
@@ -278,7 +281,11 @@ class ViewContext(QObject):
         return short_names(self.latest.members)
 
     def colours_with(self, nodes: Iterable[str]) -> dict[str, MemberColour]:
-        """Return the colours of all members and `nodes`. Each node's colour is stable across calls."""
+        """Return the colour of each cluster member, by node ID. A node's colour is stable across calls.
+
+        Args:
+            nodes: Additional nodes to include, such as former members. A node without a colour is assigned one.
+        """
         slots = self.latest.all_colour_slots
         all_nodes = {*self.latest.role_spans, *self.latest.nodes, *nodes}
         self._former_nodes += sorted_names(all_nodes.difference(slots, self._former_nodes))

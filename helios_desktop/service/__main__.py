@@ -8,7 +8,11 @@ from helios_system.root_safety import ignore_untrusted_folders
 
 
 def main() -> int:
-    """Prepare the process, run the command, and return its exit code."""
+    """Run `helios-gateway` and return its exit code.
+
+    On Windows, stdout and stderr are first configured to behave as on Unix. When running as root, home, XDG and
+    temporary directories that other users can modify are ignored.
+    """
     adapt_windows_streams()
     ignore_untrusted_folders(cli.PROGRAM)
     return cli.main()

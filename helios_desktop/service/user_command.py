@@ -191,7 +191,7 @@ def _new_hash(name: str, password_file: Path | None) -> str:
 def _enter_password(name: str) -> str:
     """Prompt for a password without echo, then ask the user to repeat it.
 
-    An invalid password is returned without the second prompt.
+    A password of invalid length is returned without the second prompt, and the caller must reject it.
     """
     if not sys.stdin.isatty():
         raise click.ClickException("cannot ask for the password without a terminal: use --password-file FILE")

@@ -203,7 +203,13 @@ class Node:
 
 
 def run_node(cluster: Cluster, address: str, session: int) -> None:
-    """Run a node until it is killed or its parent process exits."""
+    """Run a node until it is killed or its parent process exits.
+
+    Args:
+        cluster: The configuration shared by all nodes.
+        address: This node's Raft address.
+        session: The number of times that this node has been started, including this time. Reported with its uptime.
+    """
     node = Node(cluster, address, session)
     parent = multiprocessing.parent_process()
     logging.getLogger("helios_gateway").setLevel(logging.ERROR)  # clients present stale tokens after a restart

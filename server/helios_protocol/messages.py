@@ -58,9 +58,10 @@ class Body(Struct, frozen=True, gc=False):
     """
 
     def record(self) -> dict[str, object] | None:
-        """Return the body as a JSON object with the documented keys, or None if the message has no body.
+        """Return the body as a JSON object with the documented keys.
 
-        Values that the server did not report are None.
+        Values that the server did not report are None. For a message that carries no data, such as `pong`, the whole
+        result is None.
         """
         raise NotImplementedError
 

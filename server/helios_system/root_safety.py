@@ -1,7 +1,7 @@
 """Reject paths controlled by other users when running as root.
 
-The checks do nothing for non-root users or on Windows. ACLs are not read, so they only count through their effect on
-the group permission bits.
+The checks do nothing for non-root users or on Windows. They use ownership and permission bits, and do not read access
+control lists (ACLs). Write access granted by an ACL can only be detected if it also shows in the group permission bits.
 """
 
 import errno

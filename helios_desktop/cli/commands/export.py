@@ -43,7 +43,8 @@ class ExportedPart:
 
     Attributes:
         is_complete: False if data was lost or recording stopped early.
-        code: Exit code to return if the output is written successfully.
+        code: Exit code to return if the output is written successfully. It is non-zero if, for example, Ctrl-C stopped
+            a live recording early.
     """
 
     path: Path

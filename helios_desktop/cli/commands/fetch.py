@@ -108,6 +108,8 @@ async def _fetch_until_signal(
 ) -> list[Path]:
     """Download the time range to `folder` and return the paths of the hourly files.
 
+    `path` is the command's final output file. It is used only in error messages.
+
     Raises:
         CommandError: The download failed, a signal interrupted it, or nothing was recorded in the range.
     """

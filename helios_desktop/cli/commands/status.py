@@ -62,7 +62,7 @@ async def print_status(monitor: Monitor, wait_s: float | None, *, as_json: bool,
 
     Args:
         monitor: A monitor that has not been started.
-        wait_s: Maximum time to wait for the cluster to be ready, or None to report its current health.
+        wait_s: Maximum time to wait until it is safe to restart a node, or None to report the cluster's current health.
         as_json: Whether to print a JSON object instead of text.
         out: The stream for the result.
         err: The stream for messages.

@@ -17,9 +17,9 @@ class AlertProblem(NamedTuple):
 
     Attributes:
         name: Identifier such as `outage` or `lost n1`. Stable across recorders and changes of diagnosis.
-        occurrence: Occurrence number, starting at 1. A higher number is announced again. Always 0 for problems that
-            are announced only once. Each monitoring run counts separately, so numbers are not comparable between
-            recorders or across restarts.
+        occurrence: 0 for a problem that is announced only once. Other problems start at 1, and are announced again
+            whenever a recurrence raises the number. Each monitoring run counts separately, so numbers are not
+            comparable between recorders or across restarts.
     """
 
     name: str
@@ -27,7 +27,7 @@ class AlertProblem(NamedTuple):
 
 
 class Condition(Struct, frozen=True, gc=False):
-    """An abnormal condition detected in a single check, which may trigger an alert.
+    """A cluster incident or monitoring failure, as detected in a single check. It triggers an alert if it persists.
 
     Attributes:
         kind: "incident" for a cluster incident, otherwise the type of monitoring failure.
@@ -67,7 +67,7 @@ class Alert(Struct, frozen=True, gc=False):
         kind: "incident" for a cluster incident, otherwise the type of monitoring failure.
         subject: Identifier that distinguishes alerts of the same kind, such as a server name.
         text: The condition's latest description.
-        severity: The highest sustained severity so far.
+        severity: The highest severity so far, ignoring peaks too brief to trigger a notification.
         since_ns: Start time of the condition, which may precede the alert.
         after_ns: Last time the condition was known to hold. It ended between this time and `until_ns`.
         until_ns: End time of the condition, or None while the alert is active.

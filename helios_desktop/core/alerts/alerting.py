@@ -29,9 +29,9 @@ class ClusterAlerting:
     Args:
         settings: Returns the current settings.
         notifier: Delivers the alerts to the webhook and the command. The caller must run `Notifier.run`.
-        notify: Called when an enabled alert fires, escalates or is resolved. Calls are postponed during quiet hours. An
-            alert that both starts and ends during quiet hours is never reported. Muting the cluster postpones all calls
-            except those for resolved alerts.
+        notify: Callback for the GUI's own notifications. Called when an enabled alert fires, escalates or is resolved.
+            Calls are postponed during quiet hours. An alert that both starts and ends during quiet hours is never
+            reported. Muting the cluster postpones all calls except those for resolved alerts.
         on_change: Called whenever the list of alerts (the `all` property) changes.
         now: Returns the local time. Used for quiet hours, and to seed alert numbers so that they are not reused after a
             restart.
@@ -153,9 +153,9 @@ async def notifying(
 
     Args:
         config: Cluster configuration, used to locate the notification log.
-        folder: The journal directory.
+        folder: The journal directory, under which the notification log is stored.
         settings: Returns the current settings.
-        is_sending: Returns False while another gateway sends the cluster's alerts; see `Notifier`.
+        is_sending: Returns False while another recorder sends the cluster's alerts; see `Notifier`.
 
     Yields:
         A `ClusterAlerting` with a running notifier. Pass the cluster's monitor to its `follow` method to start checks.

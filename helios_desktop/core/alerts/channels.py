@@ -46,10 +46,10 @@ _CHAT_ESCAPES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 _CHAT_MARKUP: Final = re.compile(r"[@#~\]]|:(?=/|[^\W\d])|\.(?=[^\W\d])")
 """Characters that chat services parse as mentions, channels or links: `@all`, `[a](b)`, `https://`, `example.com`."""
 _LINK: Final = re.compile(r":(?=//)|\bwww(?=\.)", re.IGNORECASE)
-"""Pattern that finds URLs in notification text.
+"""Pattern that finds URLs in notification text, for both the webhook and the command.
 
-A zero-width space is inserted after each match so that the URL is not rendered as a link. The text is untrusted: it
-contains names chosen by servers, and may come from another recorder.
+The text is untrusted: it contains names chosen by servers, and may come from another recorder. A zero-width space is
+therefore inserted after each match, so that the URL is not rendered as a link.
 """
 _NOT_A_PROGRAM: Final = re.compile(r"\w+=|https?://")
 """Pattern for an alert command that mistakenly starts with `NAME=value` or a URL instead of a program.
@@ -62,7 +62,7 @@ _log = logging.getLogger(__name__)
 
 
 class Notification(Struct, frozen=True):
-    """A message sent when an alert fires, changes or is resolved.
+    """A message that announces an alert, an update to it, or its resolution. Also used for reminders.
 
     Attributes:
         cluster: The cluster's name.
@@ -99,7 +99,7 @@ class AlertChannel(StrEnum):
 
 
 def channel_name(channel: AlertChannel) -> str:
-    """Return a channel's display name."""
+    """Return a channel's display name, such as "Webhook"."""
     return channel.capitalize()
 
 
@@ -262,7 +262,10 @@ def notification_record(notification: Notification) -> dict[str, str | int | Non
 
 
 async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
-    """POST the record to the webhook. Redirects are treated as errors, so the body never reaches another host."""
+    """POST `record` to the webhook as JSON, and return a confirmation such as "Delivered to example.com".
+
+    Redirects are treated as errors, so the body never reaches another host.
+    """
     # Import lazily, since aiohttp takes 0.2 s to load.
     import aiohttp  # noqa: PLC0415 - see above
 
@@ -321,7 +324,14 @@ def _for_chat(text: str) -> str:
 
 
 def _check_status(host: str, status: int, retry_after_s: float, route: str) -> None:
-    """Raise `DeliveryError` for a non-2xx status. `route` names the proxy, if any, for the error message."""
+    """Raise `DeliveryError` if a webhook's response status is not 2xx.
+
+    Args:
+        host: The webhook's host, for the error message.
+        status: The HTTP status code.
+        retry_after_s: The response's Retry-After delay, or 0. Attached to the error if the failure is temporary.
+        route: Detail for the error message, such as ", through the proxy in https_proxy", or "" without a proxy.
+    """
     if 200 <= status < 300:
         return
 
@@ -360,7 +370,10 @@ class _CommandProtocol(asyncio.SubprocessProtocol):
 
 
 async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
-    """Run the alert command and log its output. The record is passed as JSON on stdin and in the environment."""
+    """Run the alert command, log its output, and return a confirmation such as "notify.sh exited with code 0".
+
+    The command receives the notification payload, `record`, as JSON on stdin and in `HELIOS_*` environment variables.
+    """
     try:
         arguments = split_command(command)
     except ValueError:

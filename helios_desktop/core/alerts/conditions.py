@@ -61,7 +61,8 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
 
     Args:
         state: The cluster state after the latest evaluation tick.
-        events: The events from that tick, which contain the final causes of incidents.
+        events: The events from that tick. They supply the final description and end time of each incident that has just
+            ended.
     """
     if state.mixes_simulation and state.is_simulated:
         return ConditionReport((), frozenset({"incident", "observer_lost"}), {})
@@ -144,7 +145,15 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
 
 
 def _incident_text(incident: Incident, state: ClusterState, due: Iterable[AlertProblem]) -> str:
-    """Return the alert text for an incident: its description, plus any further details on write availability."""
+    """Return the alert text for an incident: its description, plus any further details on write availability.
+
+    An example of such a detail is "One more failure may stop writes."
+
+    Args:
+        incident: An open incident.
+        state: The current cluster state.
+        due: The problems that warrant a notification. Used to decide whether to add an outage that has already ended.
+    """
     health = state.health
     text = incident.sentence
     if health.writes is not Writes.WORKING and not _mentions_writes(incident, health.writes):
@@ -191,10 +200,7 @@ def _ended_incidents(events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedC
 
 
 def is_reporting(observer: ObserverState) -> bool:
-    """Return whether a monitored server is connected and its data is up to date.
-
-    Stale data is accepted if the server has reported that its node is stopped.
-    """
+    """Return whether a monitored server is connected, and either has fresh data or reports that its node is stopped."""
     if observer.connection.phase not in RECEIVING:
         return False
     return not observer.freshness.is_stale or observer.report.stopped is not None
@@ -219,7 +225,12 @@ def _lost_observers(
 ) -> Iterator[Condition]:
     """Yield alert conditions for servers that have stopped reporting.
 
-    Servers whose node is in `lost_nodes` are skipped, because an incident already reports that node.
+    Args:
+        state: The current cluster state.
+        missing: The servers that should be reporting but are not.
+        lost_nodes: IDs of the nodes that an incident already reports as lost. Their servers are skipped.
+        are_all_lost: Whether every server is missing, ignoring nodes that have yet to join. If so, one critical
+            condition replaces the per-server warnings.
     """
     if state.watches_only_removed and not state.is_disconnected:
         text = "No present member is watched: the state of the cluster is unknown. Add the members' addresses."
@@ -264,7 +275,10 @@ MAX_RESOLVED: Final = 200
 DELAYS_S: Final[Mapping[AlertKind, float]] = MappingProxyType(
     {"incident": 0, "observer_lost": 15.0, "not_recording": 10.0}
 )
-"""Minimum duration of a condition before its alert fires, by kind. Incident thresholds are in `urgency.py`."""
+"""Minimum duration of a condition before its alert fires, by kind.
+
+Incidents need no delay here, because `urgency.py` has already applied its own thresholds.
+"""
 MAX_CHECK_INTERVAL_NS: Final = 3 * NS
 """Maximum time that a single check can add to a condition's duration.
 
@@ -272,9 +286,12 @@ A longer gap between checks means that the system slept or timers were delayed, 
 that time.
 """
 REPEAT_NS: Final = 600 * NS
-"""Time window in which a recurring monitoring failure counts as a repeat of the previous alert."""
+"""Time after a monitoring failure's alert is resolved during which the same failure counts as a repeat.
+
+The new alert then replaces the resolved alert, and continues its occurrence count.
+"""
 _RESOLVE_DELAYS_S: Final = (3, 12, 60)
-"""Delays between a condition clearing and its alert being resolved.
+"""Times for which an alert stays active after its condition clears, in case the condition recurs.
 
 The values apply to the first occurrence, the second occurrence and all later occurrences, respectively.
 """
@@ -317,7 +334,7 @@ def ending_keys(alerts: Alerts, state: ClusterState) -> set[AlertKey]:
 
 
 def check_alerts(alerts: Alerts, report: ConditionReport, now_ns: EpochNs) -> tuple[Alerts, tuple[Alert, ...]]:
-    """Fire, update and resolve alerts. An alert neither fires nor resolves while its condition is unknown.
+    """Fire, update and resolve alerts. An alert neither fires nor resolves while data on its condition is missing.
 
     Args:
         alerts: The result of the previous check, or `Alerts()` for the first.

@@ -90,7 +90,11 @@ class _TrackedAlert:
     def _renumber(self, problem: AlertProblem, incident: Incident, now_ns: EpochNs) -> AlertProblem:
         """Convert a problem's per-incident occurrence number to a per-alert number.
 
-        Each incident counts from 1, so a new outage would otherwise appear to have been announced already.
+        An alert can span several incidents, and each incident counts from 1. Without renumbering, a later incident's
+        first outage would appear to have been announced already.
+
+        If a new incident detects the problem within `_HANDOVER_NS` of its last detection, it is the same occurrence
+        and keeps its number.
         """
         last = self.sightings.get(problem.name)
         if last is None:
@@ -172,7 +176,7 @@ class AlertContinuity:
         return _with_restore_advice(condition, unmonitored)
 
     def _check_connection(self, alert: Alert, state: ClusterState) -> _Result | None:
-        """Decide what happens to a connection alert after the user has removed the affected address.
+        """Decide what happens to an alert about lost contact with servers, if the user has removed their addresses.
 
         Return a `Condition` to keep the alert open, an `EndedCondition` to end it, or None to let it resolve normally.
         """
@@ -203,10 +207,11 @@ class AlertContinuity:
                 self._address_by_node[node] = observer.name
 
     def _with_aliases(self, report: ConditionReport, alerts: Alerts) -> ConditionReport:
-        """Return the report with incident keys remapped to the alerts held open from before monitoring restarted.
+        """Return the report with its incidents rekeyed to match the alerts that they continue.
 
         Concurrent incidents are told apart by a suffix on their subject: "health", "health+" and so on. The suffixes
-        are reset on restart, so an open "health+" alert can correspond to a new "health" incident.
+        are reset when monitoring restarts. The problem behind an open "health+" alert can therefore reappear as a
+        "health" incident, which is then reported as "health+".
         """
         keys = {condition.key for condition in report.conditions} | report.ended.keys()
         if keys.isdisjoint(self._aliases):
@@ -246,8 +251,8 @@ class AlertContinuity:
     def _awaits_recovery(self, node: str, tracked: _TrackedAlert, state: ClusterState) -> bool:
         """Return whether an alert should keep waiting for a node to recover.
 
-        The wait ends when the node is reachable or has left the cluster. An alert that is not yet held open waits only
-        if the node has a known address and is not reporting.
+        The wait always ends when the node is reachable or has left the cluster. Unless the alert is already being held
+        open, the wait also ends if the node's server is reporting, or if the node's address is unknown.
         """
         if tracked.is_held:
             return is_missing_member(state, node)
@@ -287,9 +292,16 @@ def _may_have_other_source(state: ClusterState) -> bool:
 def _confirm_end(
     tracked: _TrackedAlert, alert: Alert, found: _Result | None, state: ClusterState
 ) -> EndedCondition | None:
-    """Count consecutive healthy checks for an alert that was kept open after its incident ended.
+    """Return the end of an alert that is being held open, or None if recovery is not confirmed yet.
 
-    Return an `EndedCondition` once recovery is confirmed, otherwise None.
+    The connection must still point to the same cluster, and all affected nodes must have recovered or left. Recovery
+    is then confirmed by the incident ending, or by `UNSEEN_END_CHECKS` consecutive healthy checks.
+
+    Args:
+        tracked: The alert's tracked state. Its list of healthy checks is updated in place.
+        alert: The alert that is being held open.
+        found: The ongoing or ended condition that this check detected for the alert, or None if it detected neither.
+        state: The state that was checked.
     """
     if tracked.nodes or not tracked.is_same_cluster(state):
         tracked.healthy_checks.clear()
@@ -320,9 +332,12 @@ def _held_condition(alert: Alert, text: str) -> Condition:
 
 
 def _with_restore_advice(condition: Condition, address_by_node: Mapping[str, str]) -> Condition:
-    """Return a copy of the condition whose text also advises the user to restore the removed addresses.
+    """Return the condition with advice to restore the addresses that the user removed from the connection.
 
-    Each unmonitored node is also added as a new problem, so that the advice is sent once as an update to the alert.
+    Args:
+        condition: The condition of an alert that is being held open.
+        address_by_node: The removed address of each affected node that is no longer monitored. Each node is also added
+            as a new problem, so that the advice is sent once as an update to the alert.
     """
     if not address_by_node:
         return condition

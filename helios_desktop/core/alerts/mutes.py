@@ -21,7 +21,7 @@ _log = logging.getLogger(__name__)
 
 
 class _Mute(Struct, frozen=True):
-    """A stored mute, which expires at the wall-clock time `until_ns`.
+    """A stored mute, which covers the `duration_ns` before the wall-clock time `until_ns`.
 
     Versions before 0.9.0 did not store `duration_ns`, so it defaults to the longest mute in those versions.
     """
@@ -38,13 +38,13 @@ class Mutes:
     """Persistent record of the clusters whose alerts are muted, identified by `ClusterKey`.
 
     Expiry is timed with a monotonic clock. The file stores wall-clock times, which are used to restore mutes after a
-    restart. Other instances share the file, so each change locks and rereads it.
+    restart. Other instances of the app share the file, so each change locks and rereads it.
 
     Args:
         folder: The journal directory, under which mutes are stored. Mutes that have expired or start in the future are
             deleted on load.
         now_ns: Returns the wall-clock time.
-        elapsed_ns: Returns a monotonic time that includes sleep.
+        elapsed_ns: Returns a monotonic time that keeps advancing while the system is suspended.
 
     Attributes:
         problem: Error message if the last change could not be saved, or "". The change still applies in memory.
@@ -82,7 +82,10 @@ class Mutes:
         self._update_file(lambda stored: _without(stored, cluster))
 
     def move(self, old: ClusterKey, new: ClusterKey) -> None:
-        """Transfer any mute to a cluster's new key after the cluster is saved or its addresses change."""
+        """Transfer a cluster's mute, if any, from its old key to its new key.
+
+        The key changes when the user first saves the cluster or edits its addresses.
+        """
 
         def moved(mute: _Mute) -> _Mute:
             return replace(mute, cluster=new) if mute.cluster.matches(old) else mute

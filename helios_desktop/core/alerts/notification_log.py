@@ -1,7 +1,7 @@
 """Track delivered and pending notifications per channel. Performs no I/O; see `Notifier` for storage and delivery.
 
 As in Alertmanager's notification log, an entry only ever moves forward, for example from active to resolved. Logs from
-several gateways can therefore be merged in any order.
+several recorders can therefore be merged in any order.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -21,7 +21,7 @@ from helios_protocol.timestamps import NS, EpochNs
 MAX_ENTRIES: Final = 1_000
 """Maximum number of log entries. If a failing channel causes an overflow, the oldest resolved alerts are dropped."""
 KEPT_ENTRIES: Final = 20
-"""Number of fully delivered entries to retain, so that a gateway with a stale log does not resend them."""
+"""Number of resolved, fully delivered entries to retain, so that a recorder with a stale log does not resend them."""
 REPEAT_NS: Final = 3_600 * NS
 """Interval between reminders for alerts about the monitor itself.
 
@@ -30,7 +30,13 @@ While monitoring is failing, a lack of notifications must not be mistaken for a 
 
 
 class Stage(NamedTuple):
-    """Sort key for an alert's notifications. A later notification compares greater than an earlier one."""
+    """Sort key for an alert's notifications. A later notification compares greater than an earlier one.
+
+    Attributes:
+        is_resolved: Whether the notification announces the alert's resolution.
+        severity: The alert's highest severity so far.
+        repeat: 0 for the first notification, and higher for each update or reminder.
+    """
 
     is_resolved: bool
     severity: Severity
@@ -39,10 +45,10 @@ class Stage(NamedTuple):
 
 _NOTHING: Final = Stage(is_resolved=False, severity=Severity.INFO, repeat=-1)
 _MAX_COUNT: Final = 2**62 - 1
-"""Upper bound for the counters in a log entry, which may come from an untrusted recorder.
+"""Upper bound for the counters in a log entry. The counters are untrusted, since other recorders can supply them.
 
-The bound must be odd. An entry's vote counter saturates at this value, and an even count means "keep the alert open".
-An even bound would therefore let a forged entry keep its alert open forever.
+An entry's vote counter saturates at this value, and an even count means "keep the alert open". The bound must
+therefore be odd, or a forged entry could keep its alert open forever.
 """
 _Count = Annotated[int, Meta(ge=0, le=_MAX_COUNT)]
 
@@ -79,7 +85,7 @@ class SentAlert(Struct, frozen=True):
 
     @property
     def objections(self) -> int:
-        """The number of times that a recorder has objected to resolving this alert."""
+        """The number of proposals to resolve this alert that a recorder rejected because it still saw the problem."""
         return self.votes // 2
 
     def announcement(self, problem: AlertProblem, taken: Collection[str] = ()) -> str:
@@ -89,7 +95,8 @@ class SentAlert(Struct, frozen=True):
 
         Args:
             problem: The problem. If its `occurrence` is 0, its name is returned without a number.
-            taken: Names that this recorder has used for earlier occurrences.
+            taken: Names that this recorder has used for earlier occurrences, such as `outage 1`. Those occurrences
+                count as ended, even if the log does not say so yet.
 
         Returns:
             The name last announced for the problem, if that occurrence is ongoing and not in `taken`. Otherwise, a new
@@ -121,7 +128,10 @@ class SentAlert(Struct, frozen=True):
         return None
 
     def due_end(self, channel: AlertChannel) -> Notification | None:
-        """Return the pending resolution for a channel that has already received the alert, or None."""
+        """Return the pending resolution for a channel that has already received the alert, or None.
+
+        Use this instead of `due` while the alert is muted, since muting holds back all other notifications.
+        """
         stage = self.delivered.get(channel, _NOTHING)
         return None if stage == _NOTHING or stage.is_resolved else self.resolved
 
@@ -203,7 +213,8 @@ def with_vote(entry: SentAlert, *, is_over: bool) -> SentAlert:
 def with_end_number(entry: SentAlert, log: NotificationLog) -> SentAlert:
     """Return a copy of a resolved entry, numbered so that it sorts after all other resolved alerts in `log`.
 
-    Call this when an alert ends. Active entries are returned unchanged. `log` must not be empty, and is not modified.
+    Call this when an alert ends. Pruning uses the number to drop the earliest resolved alerts first. Active entries are
+    returned unchanged. `log` must not be empty, and is not modified.
     """
     if entry.resolved is None:
         return entry
@@ -226,7 +237,7 @@ def with_resolution(entry: SentAlert, text: str, until_ns: EpochNs, *, is_end_se
 def with_time_shift(entry: SentAlert, by_ns: int) -> SentAlert:
     """Return the entry with its timestamps shifted by `by_ns` after a clock adjustment.
 
-    The ID is unchanged. Negative shifts are clamped at the epoch.
+    The ID is unchanged. A negative shift is limited so that the start time does not precede the Unix epoch.
     """
     return shifted(entry, max(by_ns, -entry.active.since_ns))
 
@@ -277,9 +288,12 @@ def _merge_entries(alert: SentAlert, other: SentAlert) -> SentAlert:
 def prune_log(log: NotificationLog, channels: Collection[AlertChannel]) -> tuple[NotificationLog, int]:
     """Trim the log to at most `KEPT_ENTRIES` finished entries and `MAX_ENTRIES` entries in total.
 
+    An entry is finished once its alert is resolved and nothing remains to be delivered. Finished entries are dropped
+    first, then other resolved entries, then active entries.
+
     Args:
         log: The log, which is not modified.
-        channels: The configured channels. A resolved entry is finished if nothing is due on any of them.
+        channels: The configured channels. Pending deliveries to other channels are ignored.
 
     Returns:
         The remaining log, oldest first, and the number of unfinished entries dropped.

@@ -1,7 +1,7 @@
 """At-least-once delivery of alerts and their resolutions.
 
 Delivery is level-triggered: each check reconciles the alerts with the notification log, and each channel is sent
-whatever it has not yet received. Restarts, gateway failovers and webhook outages therefore share one code path.
+whatever it has not yet received. Restarts, recorder failovers and webhook outages therefore share one code path.
 """
 
 import asyncio
@@ -42,12 +42,17 @@ from helios_system.tasks import keep_running
 from helios_system.timeouts import wait_at_most
 
 STANDBY_CHECKS: Final = LAG_CHECKS + EXCHANGE_CHECKS
-"""Number of alert checks after which a standby gateway sends an undelivered notification itself.
+"""Number of alert checks after which a standby recorder sends an undelivered notification itself.
 
-This is a fallback, because the active gateway may not have the channel configured or may be unable to reach it.
+When several recorders monitor a cluster, one sends the alerts and the others are standbys. This fallback is needed
+because the sender might not have the channel configured, or might be unable to reach it.
 """
 _SAVE_WAIT_S: Final = 2.0
-"""Maximum wait for the log to be saved before sending, so that a hung disk cannot block notifications."""
+"""Maximum wait for the notification log to be saved before a notification is sent.
+
+Saving first lets the next run resolve the alert if this process is killed. The wait is limited so that a hung disk
+cannot block notifications.
+"""
 _SAVE_RETRY_S: Final = 5.0
 _RESERVED_BYTES: Final = 64 * 1024
 """Size to which the log file is padded, so that it can be overwritten in place when the disk is full."""
@@ -71,9 +76,9 @@ class Notifier:
     Args:
         settings: Returns the current settings. Called for each attempt, so that changes take effect immediately.
         path: Notification log file, loaded on construction, or None to keep the log in memory.
-        is_sending: Returns False while another gateway sends the cluster's alerts. This notifier then sends only alerts
-            about its own process, and notifications that the other gateway has not delivered within `STANDBY_CHECKS`
-            checks.
+        is_sending: Returns False while another recorder sends the cluster's alerts. This notifier then sends only
+            alerts about its own failure to record, and notifications that the other recorder has not delivered within
+            `STANDBY_CHECKS` checks.
         is_muted: Returns True while the cluster is muted. Notifications are then held back, except for resolutions of
             alerts that were already delivered.
         now: Returns the local time, for quiet hours.
@@ -116,7 +121,10 @@ class Notifier:
 
     @property
     def problems(self) -> tuple[str, ...]:
-        """Messages describing current delivery and storage failures. They contain no secrets."""
+        """Messages describing current delivery and storage failures. They contain no secrets.
+
+        For example: "Webhook: The webhook URL is invalid. Copy it again."
+        """
         failures = (f"{channel_name(channel)}: {text}" for channel, text in self._failures.items())
         return tuple(filter(None, (*failures, self._save_problem)))
 
@@ -136,21 +144,25 @@ class Notifier:
         return {entry.kind for entry in self._entries.values() if not entry.resolved or any(map(entry.due, channels))}
 
     def is_muted(self, key: AlertKey) -> bool:
-        """Return whether the alert with this key is muted."""
+        """Return whether the alert with this key is muted.
+
+        Muting applies to the whole cluster. When the mute ends, alerts that are about to be resolved stay muted, so
+        that nobody is paged for a problem that is already over.
+        """
         return self._is_muted() or key in self._muted_keys
 
     # Notification log
 
     @property
     def shared_log(self) -> NotificationLog:
-        """A copy of the notification log for other gateways to merge, keyed by alert ID.
+        """A copy of the notification log for other recorders to merge, keyed by alert ID.
 
-        Alerts about this process itself are left out, because each gateway sends its own.
+        Alerts about this process's failure to record are left out, because each recorder sends its own.
         """
         return {key: entry for key, entry in self._entries.items() if entry.kind not in OWN_KINDS}
 
     def merge(self, other: NotificationLog) -> None:
-        """Merge in another gateway's notification log, so that its deliveries are not repeated."""
+        """Merge in another recorder's notification log, so that its deliveries are not repeated."""
         shared = {key: entry for key, entry in other.items() if entry.kind not in OWN_KINDS}
         self._replace(notification_log.merge_logs(self._entries, shared))
 
@@ -255,7 +267,10 @@ class Notifier:
     # Saving and delivering
 
     def move(self, path: Path | None) -> None:
-        """Move the notification log to `path`, merging it with any entries already stored there."""
+        """Move the notification log to `path`, merging it with any entries already stored there.
+
+        The file is moved by the next background save. Does nothing if `path` is None or unchanged.
+        """
         if path is None or path == self._path:
             return
         self._path = path

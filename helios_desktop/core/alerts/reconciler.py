@@ -1,7 +1,8 @@
 """Reconcile one recorder's alerts with a notification log shared between recorders. Performs no I/O.
 
-Recorders monitor independently, so their alerts and clocks may differ. Alerts are therefore matched to log entries by
-kind and subject, and delays are counted in alert checks (about one per second).
+A recorder is a headless monitoring service. Several recorders can monitor one cluster independently, so their alerts
+and clocks can differ. Alerts are therefore matched to log entries by kind and subject, and delays are counted in alert
+checks (about one per second).
 
 One recorder holds the lease to send alerts, and logs changes as soon as it sees them. The others are standbys, which
 log a change only if it is still missing after a delay.
@@ -36,10 +37,10 @@ from helios_protocol.timestamps import NS
 OWN_KINDS: Final[frozenset[AlertKind]] = frozenset({"not_recording"})
 """Alert kinds that concern only this process, and which other recorders cannot send or resolve."""
 UNSEEN_END_CHECKS: Final = 15
-"""Number of consecutive problem-free checks needed to resolve an alert.
+"""Number of consecutive problem-free checks needed to resolve an alert whose sender did not see the problem end.
 
-Some rules take this long to detect a problem, so a shorter wait could resolve an alert that still applies. The recorder
-that sends the alerts skips the wait if it sees the problem end.
+This happens after a restart, for example. Some rules take this long to detect a problem, so a shorter wait could
+resolve an alert that still applies.
 """
 LAG_CHECKS: Final = 20
 """Maximum expected lag, in checks, between two recorders observing the same change."""
@@ -94,11 +95,14 @@ class AlertCheck:
         return alert.kind != "incident" or any(map(is_reporting, self.state.active_observers))
 
     def is_current(self, alert: Alert) -> bool:
-        """Return whether the condition of an active alert still holds."""
+        """Return whether an active alert's problem is ongoing, as far as this recorder knows.
+
+        An alert stays active for a short time after its problem ends, in case it recurs. The result is then False.
+        """
         return alert.key not in ending_keys(self.alerts, self.state)
 
     def end_of(self, number: int | None) -> Alert | None:
-        """Return the resolved alert with this `Alert.number`, or None if there is none."""
+        """Return the resolved alert with this sequence number, or None if there is no match or `number` is None."""
         return next((alert for alert in reversed(self.alerts.resolved) if alert.number == number), None)
 
     def as_logged(self, alert: Alert) -> Alert:
@@ -126,16 +130,20 @@ class Reconciler:
         self._numbers: dict[str, int] = {}
         """The sequence number of the local alert for each unresolved log entry, keyed by entry ID."""
         self._entered: dict[AlertKey, Alert] = {}
-        """Snapshot of each active alert from when its log entry was last open. Used to detect later changes."""
+        """Snapshot of each active alert from the last check in which its log entry was unresolved.
+
+        Another recorder can resolve the entry while the alert is still active here. The snapshot then shows whether
+        the alert has since escalated and needs a new entry.
+        """
         self._announcements: dict[str, dict[tuple[int, AlertProblem], str]] = {}
         """The name under which each problem was announced, such as "outage 2".
 
         Keyed by log entry ID, then by `(alert number, problem)`.
         """
         self._waiting: dict[int, Alert] = {}
-        """Alerts that the lease holder has yet to log, by alert number.
+        """Alerts that this standby is waiting for the lease holder to log, by alert number.
 
-        Used by standbys, and can include ended alerts.
+        After `LAG_CHECKS` checks, the standby logs them itself, even if they have ended in the meantime.
         """
         self._checks_with_data = 0
         self._counts = Counter[Hashable]()
@@ -174,12 +182,20 @@ class Reconciler:
         return log
 
     def _count(self, *what: Hashable) -> int:
-        """Record a key for this check, and return the number of consecutive checks in which it was recorded."""
+        """Record that a situation holds in this check, and return for how many consecutive checks it has held.
+
+        The arguments together identify the situation, such as `("missing", 7)` while alert 7 has no log entry. The
+        count restarts after a check in which the situation is not recorded.
+        """
         self._counts[what] = self._previous_counts[what] + 1
         return self._counts[what]
 
     def _missing(self, log: NotificationLog, check: AlertCheck) -> Iterator[Alert]:
-        """Yield the alerts that need a new entry now."""
+        """Yield the alerts that have no unresolved log entry and should get one in this check.
+
+        The recorder responsible for sending an alert yields it immediately. A standby first gives the lease holder
+        `LAG_CHECKS` checks to log it.
+        """
         open_keys = {entry.key for entry in log.values() if entry.resolved is None}
         candidates = self._waiting
         self._waiting = {}
@@ -199,11 +215,12 @@ class Reconciler:
                 self._waiting[number] = alert
 
     def _is_new(self, alert: Alert, check: AlertCheck) -> bool:
-        """Return whether to create a log entry for an active alert that has no open entry.
+        """Return whether to create a log entry for an active alert that has no unresolved entry.
 
-        New and changed alerts qualify immediately. An unchanged alert is logged again only if it outlasts the maximum
-        lag between recorders (`LAG_CHECKS`). Another recorder may have seen the problem end first and resolved the
-        entry.
+        An alert qualifies immediately if it was never logged, or if its severity or problems have changed since.
+
+        Otherwise, another recorder has resolved the entry, possibly because it saw the problem end first. The alert
+        is then logged again only if the problem outlasts the maximum lag between recorders (`LAG_CHECKS`).
         """
         entered = self._entered.get(alert.key)
         if entered is None or (entered.severity, entered.troubles) != (alert.severity, alert.troubles):
@@ -212,7 +229,7 @@ class Reconciler:
         return is_seen and self._count("outlasting", alert.number) > LAG_CHECKS
 
     def _ended_problems(self, entry: SentAlert, check: AlertCheck) -> Iterator[str]:
-        """Yield the names of announced problems that have ended."""
+        """Yield the names of the entry's announced problems that should now be marked as ended, such as "outage 2"."""
         key = entry.active.id
         is_working = check.state.health.level not in {Health.UNKNOWN, Health.CRITICAL}
         for name in entry.active.troubles - entry.over:
@@ -242,7 +259,12 @@ class Reconciler:
         return updated if is_missing and self._count("update", entry.active.id) > LAG_CHECKS else entry
 
     def _update_inactive_entry(self, entry: SentAlert, check: AlertCheck) -> SentAlert:
-        """Update an entry that has no active alert, resolving it once there is enough evidence."""
+        """Return the updated version of a log entry for which this recorder has no matching active alert.
+
+        If this recorder is responsible for sending the alert and has just seen it end, the entry is resolved
+        immediately. Otherwise, the problem must appear to be over for `UNSEEN_END_CHECKS` consecutive checks. During
+        that wait, this recorder proposes the resolution to the others. An objection restarts the wait.
+        """
         active = entry.active
         seen = check.end_of(self._numbers.get(active.id))
         if seen is None:

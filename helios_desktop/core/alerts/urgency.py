@@ -17,9 +17,10 @@ SLOW_FOR_S: Final = 60
 Shorter periods are ignored, because cloud disks routinely stall for a few seconds.
 """
 _FAILING_FOR_S: Final = 15
-"""Seconds of slowness that trigger an alert when writes are also failing.
+"""Seconds of slowness that trigger an alert if writes have also failed during the incident.
 
-Applies only if slowness is the incident's sole problem. The value is about twice etcd's 7 s request timeout.
+Replaces `SLOW_FOR_S`, unless the incident has another problem to alert on, such as a lost member. The value is about
+twice etcd's 7 s request timeout.
 """
 _MAX_REPEATS: Final = 2
 """Maximum number of notifications for the same non-critical problem within an incident."""
@@ -33,7 +34,7 @@ class Urgency(NamedTuple):
     """An incident's problems and their severity as of the last evaluation tick.
 
     Attributes:
-        severity: The highest sustained severity, or NOTICE if no problem has persisted long enough.
+        severity: The highest severity that has persisted long enough to trigger a notification, or NOTICE if none has.
         due: Problems that have persisted long enough to trigger a notification.
         named: `due`, plus any other problems that a notification sent now would mention. Once mentioned, a problem
             needs no separate notification.
@@ -49,8 +50,8 @@ def find_urgency(incident: Incident, now_ns: EpochNs) -> Urgency:
 
     Args:
         incident: An open incident.
-        now_ns: The exact time of the last evaluation tick. Only problems detected at that tick count, plus any earlier
-            outages that were never announced.
+        now_ns: Cutoff for ongoing problems, normally the exact time of the last evaluation tick. Problems last detected
+            before the cutoff are ignored, except for outages that were never announced.
     """
     troubles = _spans_by_problem(incident)
     slow_for_s = _FAILING_FOR_S if incident.has_failed_writes and len(troubles) == 1 else SLOW_FOR_S
@@ -86,8 +87,8 @@ def find_urgency(incident: Incident, now_ns: EpochNs) -> Urgency:
 def _unannounced_outages(incident: Incident) -> int:
     """Count the incident's serious outages that ended without triggering a critical alert.
 
-    This happens if the evidence for an outage, such as the members' uptimes or the commit index, only arrives
-    afterwards.
+    An outage is serious if it is confirmed and lasted longer than an election. It triggers no alert at the time if the
+    evidence for it, such as the members' uptimes or the commit index, only arrives afterwards.
     """
     critical = [span for span in incident.spans if span.severity is Severity.CRITICAL]
     count = 0
@@ -117,7 +118,18 @@ def may_continue(incident: Incident, announced: Collection[str]) -> bool:
 
 
 def _slowness(spans: Sequence[FindingSpan], for_s: int, now_ns: int) -> Urgency:
-    """Evaluate the urgency of slowness, both cluster-wide and per member."""
+    """Decide whether the cluster or its members have been slow for long enough to trigger a notification.
+
+    Args:
+        spans: The periods in which a rule reported the cluster or a member as slow.
+        for_s: Seconds that the spans must cover together, within a sliding window twice this long.
+        now_ns: The end of the window, normally the time of the last evaluation tick.
+
+    Returns:
+        NOTICE with no problems if the threshold is not reached. Otherwise, the problem "slow" is due, and each member
+        that is still slow is mentioned, as in "slow n1". A member's problem is itself due once that member alone has
+        been slow for `SLOW_FOR_S`.
+    """
     if not _is_slow_for(spans, for_s, now_ns):
         return Urgency(Severity.NOTICE, frozenset(), frozenset())
 
@@ -174,7 +186,11 @@ def _severity(spans: Sequence[FindingSpan]) -> Severity:
 
 
 def _is_sustained(spans: Sequence[FindingSpan]) -> bool:
-    """Return whether a problem has lasted long enough to alert on (`FOR_S`), in total, on any one node."""
+    """Return whether a problem has lasted long enough to alert on.
+
+    `spans` are the periods in which the problem was detected. Their durations are summed per node, and at least one
+    total must reach `FOR_S`.
+    """
     nodes = {span.node for span in spans}
     return any(sum(span.held_s for span in spans if span.node == node) >= FOR_S for node in nodes)
 

@@ -2,9 +2,10 @@
 
 Partial recordings and recorder streams start in the middle of a monitoring run, so data that a server reports only
 once, such as its type and member list, exists only in the checkpoint. Another version's derived state may be unusable,
-but each reported value is stored with its source observation, and those observations can be replayed.
+but each reported value is stored with the observation that it came from, and those observations can be replayed.
 
-All versions must therefore keep the `now_ns` and `observers` state fields, and each observer's `source`.
+All versions must therefore keep the `now_ns` and `observers` state fields, and each observer's `source` (its server
+type).
 
 An untrusted checkpoint may pass type validation and still violate the reducer's invariants. Only running the reducer
 reveals this. If the reducer raises on a restored state, `with_repair` rebuilds the state from the stored observations.
@@ -57,12 +58,14 @@ class _AnyState(Struct):
 
 
 def restore_checked(stored: bytes, fold_version: int) -> ClusterState:
-    """Restore a checkpoint of any version, rebuilding the state from its last reports if validation fails.
+    """Restore and validate a checkpoint of any version.
+
+    The state is rebuilt from the observations embedded in the checkpoint if validation fails, or if the checkpoint
+    comes from another version and cannot be decoded.
 
     Args:
         stored: The checkpoint, from `checkpoint.store`.
-        fold_version: The reducer version that wrote the checkpoint. If another version's checkpoint cannot be decoded,
-            the state is rebuilt from the observations embedded in it.
+        fold_version: The reducer version that wrote the checkpoint.
 
     Raises:
         CheckpointError: The checkpoint cannot be read.

@@ -66,7 +66,10 @@ from helios_protocol.timestamps import NS
 
 _LEVELS: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
 _REFRESH_NS: Final = NS // 2
-"""Minimum interval between evaluations triggered by routine statuses, which limits the cost of a message flood."""
+"""Minimum interval between health evaluations triggered by pushed statuses, to limit the cost of a message flood.
+
+A status with a significant change, such as a new role or term, is exempt.
+"""
 
 EvaluationResult = tuple[ClusterState, list[Event]]
 
@@ -123,7 +126,11 @@ def after_report(
 
 
 def _restarts(state: ClusterState, old: MemberReport, new: MemberReport) -> Iterator[MemberChange]:
-    """Yield the restarts implied by a newly reported uptime."""
+    """Yield the restarts revealed by the uptime in a member's `new` report, given its previous report (`old`).
+
+    The first reported uptime has no earlier value to compare with. In that case, yield a restart for each recent period
+    of being unreachable or partitioned that began before the member's process started.
+    """
     if new.restart is not old.restart and new.restart is not None and new.node in state.members:
         yield MemberChange("restarted", new.node or "", new.restart.value.after_ns, state.now_ns)
     elif old.started_ns is None and new.started_ns is not None:
@@ -149,7 +156,17 @@ def _check_for_data_loss(
 
 
 def _is_update_due(state: ClusterState, before: ObserverState, after: ObserverState, *, has_status: bool) -> bool:
-    """Return whether a server's new report requires health to be re-evaluated now, not at the next clock tick."""
+    """Return whether a server's new report requires health to be re-evaluated now, not at the next clock tick.
+
+    A significant change, such as a new role or term, always does. Any other status does only if the server pushes its
+    messages, and is throttled by `_REFRESH_NS`.
+
+    Args:
+        state: The cluster state, already containing `after`.
+        before: The server's state before the report.
+        after: The server's state after the report.
+        has_status: Whether the report includes a new status.
+    """
     is_refresh_due = has_status and after.capabilities.has_topics and state.now_ns - _updated_ns(state) > _REFRESH_NS
     return is_refresh_due or _trigger_fields(before) != _trigger_fields(after)
 
@@ -177,8 +194,13 @@ def _trigger_fields(observer: ObserverState) -> tuple[object, ...]:
 def _with_earliest_time(event: Event, observer: ObserverState) -> Event:
     """Return the event with its earliest possible time corrected for delivery delay.
 
-    A change may have happened while the server's previous status was in transit. A lower bound based on that status's
-    arrival is therefore moved back to the earliest time that the status could have been generated.
+    A change is detected by comparing a report with the server's previous status, so it seems to have happened after
+    that status arrived. However, it could have happened while that status was in transit. If the event's earliest time
+    is the arrival time, it is therefore moved back to the earliest time that the status could have been generated.
+
+    Args:
+        event: The event that describes the change.
+        observer: The server's state before the report that revealed the change.
     """
     status = observer.report.status
     if status is None or event.after_ns != status.at_ns:
@@ -189,7 +211,8 @@ def _with_earliest_time(event: Event, observer: ObserverState) -> Event:
 def _with_restart(state: ClusterState, restart: MemberChange) -> ClusterState:
     """Record a member's restart, unless it was already reported through another connection.
 
-    The restart may be evidence for an outage that was retracted as unconfirmed. If so, that outage is restored.
+    Suspected write outages are withdrawn if no evidence supports them. If the restart supplies the missing evidence for
+    such an outage, the outage is restored.
     """
     is_known = any(
         (other.kind, other.node) == (restart.kind, restart.node) and other.at_ns > restart.after_ns
@@ -276,9 +299,10 @@ def evaluate_health(
 
 
 def _without_status(state: ClusterState, health: ClusterHealth) -> ClusterState:
-    """Mark roles and leadership as unknown while status updates are unavailable.
+    """Update the state while health cannot be evaluated, because status updates are turned off or have yet to resume.
 
-    Open incidents are left unchanged, since there is no evidence that they have ended.
+    `health` is the placeholder to show in the meantime. The leader becomes unknown. Open incidents are left unchanged,
+    since there is no evidence that they have ended.
     """
     evidence = Evidence(state)
     nodes = collect_nodes(evidence, None, health.members)
@@ -358,7 +382,8 @@ def _update_leaderships(evidence: Evidence, leadership: Leadership) -> tuple[Lea
 def _was_election_observed(evidence: Evidence, leadership: Leadership) -> bool:
     """Return whether the monitor observed the current leader's election, rather than finding it already elected.
 
-    True if the leader has just restarted. Also true if one of its recent statuses shows an earlier term or no leader.
+    True if the leader has just restarted, because leadership does not survive a restart. Also true if one of its recent
+    statuses shows an earlier term or no leader.
     If the leader is not reporting, the other members' statuses are checked instead.
     """
     leader = evidence.observers.get(leadership.leader or "")
@@ -394,10 +419,8 @@ def _apply_rules(context: RuleContext) -> list[Finding]:
 def _explains(rule: Rule, context: RuleContext, node: str) -> bool:
     """Return whether a finding from `rule` explains the problem with `node`, so lower-priority causes are skipped.
 
-    Any finding does, with two exceptions:
-
-    - Planned maintenance applies only to unreachable or partitioned members.
-    - A recurring pattern never applies to such members, because each failure must still be recorded.
+    If the member is unreachable or partitioned, any finding counts except a recurring pattern, because each individual
+    failure must still be recorded. For other members, any finding counts except planned maintenance.
     """
     is_lost = node in context.members and context.members[node].is_lost
     return not rule.is_pattern if is_lost else not rule.is_planned
@@ -444,7 +467,16 @@ def _health(context: RuleContext, findings: list[Finding]) -> ClusterHealth:
 def _tolerance(
     context: RuleContext, findings: Sequence[Finding], voters: Sequence[MemberHealth], votes: Votes
 ) -> int | None:
-    """Return the number of additional voter failures that the cluster can tolerate, or None if uncertain."""
+    """Return the number of additional voter failures that the cluster can tolerate, or None if uncertain.
+
+    The result is 0 if writes have stopped because the quorum is lost or the leader gets no responses. Otherwise, it is
+    uncertain in these cases:
+
+    - No leader is known to exist, or the member list could be incomplete.
+    - A voter is unresponsive or has an unrecognized role.
+    - The number depends on voters whose reachability is unknown.
+    - There are voters to spare, but failing network links could prevent an election.
+    """
     if context.writes.writes is Writes.STOPPED and (context.leadership.gets_no_responses or votes.left < votes.quorum):
         return 0
     if not context.leadership.exists or context.evidence.is_partial:
@@ -513,7 +545,15 @@ def _with_label(member: MemberHealth, findings: Sequence[Finding]) -> MemberHeal
 
 
 def _level_since_ns(state: ClusterState, level: Health, findings: Sequence[Finding], *, is_partial: bool) -> int | None:
-    """Return the time at which the cluster entered `level`. Any outage, however short, resets the healthy period."""
+    """Return the time at which the cluster entered `level`. Any outage, however short, resets the healthy period.
+
+    Args:
+        state: The cluster state, still containing the previous evaluation's health.
+        level: The newly evaluated health level.
+        findings: The current findings, most severe first. A new degraded or critical level dates from the first one.
+        is_partial: Whether no problem was found, but the reports cover only part of the cluster. A change in this flag
+            counts as a change of level.
+    """
     is_same_level = level is state.health.level and is_partial == state.health.is_partial
     since_ns = state.health.since_ns if is_same_level else None
 
@@ -564,7 +604,8 @@ def _leader_events(
 def _is_leader_unconfirmed(state: ClusterState, old: LeadershipSpan, new: LeadershipSpan) -> bool:
     """Return whether the new leader is known only second-hand, from members that may have been partitioned.
 
-    Such a leader could have been elected long before these members reported it. All of the following must hold:
+    An outage seen on only some members can mean that they were partitioned while the rest of the cluster kept working.
+    The new leader could then have been elected long before they reported it. All of the following must hold:
 
     - The new leader does not itself report the leader role.
     - The latest outage is not confirmed for the whole cluster.
@@ -586,9 +627,14 @@ def _leader_lost(old: LeadershipSpan, state: ClusterState, observation: Observat
 def _elected_after_ns(before: ClusterState, new: LeadershipSpan, reporter: str, outage_ns: int | None) -> int | None:
     """Return the earliest time at which the new leader can have been elected, or None if unknown.
 
-    `reporter` names the server that reported the leader change. If it belongs to the new leader, use its last status
-    from before the election. If it belongs to a follower, prefer the start of the write outage (`outage_ns`), because
-    followers can learn of an election late.
+    If the leader's own server reported the change, use the time of its last status before the election. If a follower's
+    server did, prefer the start of the write outage, because followers can learn of an election late.
+
+    Args:
+        before: The cluster state before the leader change was detected.
+        new: The new leader's period of leadership.
+        reporter: The name of the server that reported the change.
+        outage_ns: The earliest possible start of the accompanying write outage, or None if no start was observed.
     """
     observer = before.observers.get(reporter)
     if observer is None:

@@ -58,7 +58,7 @@ def summarize_health(context: RuleContext, findings: Sequence[Finding], votes: V
     Args:
         context: The context passed to the rules.
         findings: The problems that the rules detected, most important first.
-        votes: The remaining, total and required vote counts.
+        votes: The number of voters, how many of them are neither unreachable nor partitioned, and the quorum size.
         tolerance: The number of additional voter failures that the cluster can tolerate, or None if unknown.
     """
     problems = [finding for finding in findings if finding.level is not Health.HEALTHY]
@@ -103,7 +103,11 @@ def is_quorum_at_risk(votes: Votes | None, members: Collection[MemberHealth], wr
 
 
 def _unresponsive_details(context: RuleContext, silent: Finding) -> Iterator[str]:
-    """Yield details about unresponsive nodes: whether their gateways respond, and which node took over as leader."""
+    """Yield extra sentences for the health detail, given the finding that some nodes are unresponsive (`silent`).
+
+    If the gateways of all these nodes still respond with errors, yield a sentence such as `Its gateway answers.` If one
+    of the nodes was the leader and has been replaced, yield a sentence such as `n2 took over.`
+    """
     silences = (context.members[node].silence for node in silent.nodes)
     if all(silence is not None and silence.error for silence in silences):
         yield "Their gateways answer." if len(silent.nodes) > 1 else "Its gateway answers."
@@ -123,7 +127,10 @@ def _adds_to(finding: Finding, first: Finding) -> bool:
 
 
 def tunnel_warning(observers: Iterable[ObserverState]) -> str:
-    """Return a warning that names the nodes whose tunnel or forwarded port may be down, or "" if there are none."""
+    """Return a warning that names the nodes whose tunnel or forwarded port could be down, or "" if there are none.
+
+    Example: `The tunnel or forwarded port to n1 may have ended.`
+    """
     nodes = sorted_names({observer.node or observer.name for observer in observers if observer.is_tunnel_in_doubt})
     return f"The tunnel or forwarded port to {members_text(nodes)} may have ended." if nodes else ""
 
@@ -152,7 +159,8 @@ def summarize_connections(state: ClusterState) -> ClusterHealth:
 def headline_incident(state: ClusterState, health: ClusterHealth) -> Incident | None:
     """Return the open incident that matches the most important problem in `health`.
 
-    Problems without an open incident are skipped. Returns None if nothing matches.
+    An incident matches if it has an ongoing finding with the same cause. If a problem has no matching incident, the
+    next most important problem is tried. Return None if nothing matches.
     """
     problems = (finding for finding in health.findings if finding.level is not Health.HEALTHY)
     for finding, incident in product(problems, reversed(state.open_incidents)):
@@ -181,8 +189,8 @@ def headline_covers(health: ClusterHealth, incident: Incident) -> bool:
 def headline_since_ns(state: ClusterState, health: ClusterHealth) -> EpochNs | None:
     """Return the start time of the fault that the health headline describes.
 
-    The time comes from the open incident, so that both show the same duration. Without a matching incident, it is the
-    time that the cluster entered its current health level.
+    The time comes from the open incident, so that the headline and the incident show the same duration. Without a
+    matching incident, it is the time that the cluster entered its current health level.
 
     Return None if no problem was found but the reports cover only part of the cluster.
     """
@@ -248,7 +256,13 @@ def _may_be_ongoing(incident: Incident, context: RuleContext) -> bool:
 
 
 def _client_access_warning(evidence: Evidence, node: str) -> str:
-    """Return a warning if a member participates in Raft but may not be serving clients, or "" otherwise."""
+    """Return a warning if a member participates in Raft but is not responding to the monitor, or "" otherwise.
+
+    Such a member might not be serving its clients either. Members behind a gateway get no warning, since the monitor
+    does not connect to them directly.
+
+    Example: `n1 does not respond to Helios Desktop.`
+    """
     observer = evidence.observers.get(node)
     if observer is None or not observer.capabilities.is_own_process:
         return ""

@@ -1,8 +1,8 @@
 """Cache the health evaluation until a report changes significantly or is overdue.
 
-Any change not known to be routine invalidates the cache, so new report fields are safe by default. If a rule can fire
-in a stable cluster purely because time passes, `is_cacheable` must exclude that case. `test_health_cache.py` checks
-that cached and uncached evaluation produce the same states.
+Any change not known to be routine invalidates the cache, so adding a report field cannot cause stale results. If a rule
+can fire in a stable cluster purely because time passes, `is_cacheable` must exclude that case. `test_health_cache.py`
+checks that cached and uncached evaluation produce the same states.
 """
 
 from typing import Final
@@ -99,8 +99,8 @@ def _is_routine_status(state: ClusterState, report: MemberReport) -> bool:
 
     In an idle cluster, the member must be fully caught up and its status unchanged. In a cluster with writes, only its
     commit and applied indices may change, and the cluster must have committed recently (`PAUSE_NS`). The member must
-    also be keeping up: it has applied entries beyond its earlier commit indices, and its backlog is below
-    `MIN_BACKLOG`.
+    also be keeping up: its applied index exceeds the commit index in each of its earlier statuses, and its backlog of
+    unapplied entries is below `MIN_BACKLOG`.
     """
     *earlier, status = report.statuses
     highest = state.writes.highest

@@ -22,7 +22,10 @@ from helios_desktop.core.model.observation import CONNECTED, Observation, Phase
 from helios_desktop.core.sources.reader import ParseResult
 
 _SIMULATED: Final = "simulated\t"
-"""Prefix for simulated member names. It cannot collide with real names, which contain no control characters."""
+"""Prefix for simulated member names, so that a simulated member list never overlaps a real one.
+
+The tab rules out collisions, because real names contain no control characters.
+"""
 
 
 class IdentityCheck(NamedTuple):
@@ -44,13 +47,16 @@ class IdentityCheck(NamedTuple):
 def check_cluster(
     state: ClusterState, before: ObserverState, parsed: ParseResult[Any], observation: Observation
 ) -> IdentityCheck:
-    """Discard a report from a different cluster, or switch to that cluster if it has replaced the current one.
+    """Check whether a server's report belongs to the monitored cluster.
+
+    A report from a different cluster is discarded. If that cluster has replaced the monitored cluster, the monitor
+    switches to it instead.
 
     Args:
-        state: The state before the observation.
+        state: The cluster state before the report is applied.
         before: The reporting server's entry in that state.
-        parsed: The parsed observation.
-        observation: An observation from a server.
+        parsed: The result of parsing `observation`, which contains the report.
+        observation: The raw input from the server.
     """
     if parsed.ended_simulation:
         simulated = {name: _reset_observer(other) for name, other in state.observers.items() if other.is_simulated}
@@ -81,8 +87,8 @@ def check_cluster(
 def _by_cluster_id(result: IdentityCheck, observation: Observation) -> IdentityCheck:
     """Mark the reporting server as part of a different cluster if its cluster ID differs from the active servers' ID.
 
-    The cluster that responded first is the one to monitor. The number of servers in each cluster is not compared,
-    because the monitor automatically connects to all members of that first cluster.
+    The cluster that responded first is the one to monitor. The monitor automatically connects to all of its members, so
+    comparing the number of servers in each cluster would be biased towards it anyway.
     """
     state, before, parsed, _events = result
     cluster_ids = set()
@@ -158,9 +164,14 @@ def _switch_cluster(
     new: Mapping[str, ObserverState],
     observation: Observation,
 ) -> IdentityCheck:
-    """Switch to the cluster of the `new` gateways, and mark the `old` gateways as belonging to a different cluster.
+    """Forget the monitored cluster, and switch to the reporting gateway's cluster.
 
-    `old` maps gateway names to member lists.
+    Args:
+        result: The identity check's result so far.
+        old: The member lists of the previous cluster's gateways, by gateway name. These gateways are marked as
+            belonging to a different cluster.
+        new: The states to store for the new cluster's other gateways, by gateway name.
+        observation: The message that caused the switch, kept as evidence.
     """
     state, before, parsed, events = result
     changed = dict(new)
@@ -183,7 +194,11 @@ def _member_names(report: MemberReport, *, is_simulated: bool) -> frozenset[str]
 
 
 def _was_real(state: ClusterState) -> bool:
-    """Return whether this or an earlier run monitored a real cluster, and no server is currently simulated."""
+    """Return whether the cluster is known to have been real, rather than simulated, until now.
+
+    This requires a status from this monitoring run, or data from an earlier run. The result is False if any server is
+    already marked as simulated.
+    """
     observers = state.observers.values()
     if any(observer.is_simulated for observer in observers):
         return False

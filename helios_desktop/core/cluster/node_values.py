@@ -20,7 +20,7 @@ from helios_protocol.topics import Topic
 
 TURNED_OFF: Final = "Turned off"
 _POLLED_VALID_NS: Final = 35 * NS
-"""Maximum age of a polled value, covering three polling intervals of the slowest source."""
+"""Age after which a polled value, such as uptime, is stale. Covers three of the longest polling intervals."""
 
 T = TypeVar("T")
 
@@ -100,7 +100,11 @@ class NodeValue(Generic[T]):
         return self.topic is not None and off_since_ns(context.state, self.topic) is not None
 
     def text(self, context: NodeContext) -> str:
-        """Return the formatted value, or a placeholder if it is unknown (`UNKNOWN`) or unsubscribed (`TURNED_OFF`)."""
+        """Return the formatted value for display.
+
+        Return a placeholder if the user has unsubscribed from the value's topic (`TURNED_OFF`), or if the value is
+        unknown (`UNKNOWN`).
+        """
         if self.is_off(context):
             return TURNED_OFF
         value = self.read(context)
@@ -123,7 +127,11 @@ def reported_role(observer: ObserverState) -> str:
 
 
 def _lag(context: NodeContext) -> int | None:
-    """Return a follower's replication lag or the leader's apply lag, in committed entries."""
+    """Return the number of committed entries by which a node is behind, or None if unknown.
+
+    For a follower, these are the entries not yet replicated to it. For the leader, they are the entries that it has not
+    yet applied.
+    """
     status = context.status
     if status is None:
         return context.node.lag
@@ -149,7 +157,10 @@ def _uncommitted_entries(context: NodeContext) -> int | None:
 
 
 def _median_latency_ms(context: NodeContext) -> float | None:
-    """Return the median round trip, or the mean if the server reports no percentiles."""
+    """Return the median round-trip time from the leader to the node, or None if unknown.
+
+    Fall back to the mean if the leader reports no percentiles.
+    """
     latency = context.node.latency
     if latency is None:
         return None
@@ -204,7 +215,10 @@ def _sessions(context: NodeContext) -> int | None:
 
 
 def _snapshot_age(context: NodeContext) -> str | None:
-    """Return the last snapshot's age, or its index if the age is unknown."""
+    """Format the age of the node's last snapshot, or its log index (such as `index 500`) if the age is unknown.
+
+    Return `none yet` if the node has no snapshot, or None if it has reported nothing about snapshots.
+    """
     report = context.report.snapshot
     if report is None:
         return None
@@ -364,7 +378,7 @@ NODE_VALUES: Final[tuple[NodeValue[Any], ...]] = (
 
 
 def disk_values(state: ClusterState) -> list[NodeValue[float]]:
-    """Return a p99 latency value for each disk operation that the members measure."""
+    """Define a displayed latency value, such as "WAL fsync, p99", for each disk operation that the members measure."""
     operations = dict.fromkeys(
         writes.name
         for observer in state.observers.values()

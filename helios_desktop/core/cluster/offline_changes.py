@@ -1,7 +1,10 @@
 """Detect cluster changes that happened between two monitoring runs.
 
-These changes produce the usual events. Their exact time is unknown, so the detection time is shown as an upper bound.
-Each run starts with a tick that carries a summary of the previous run, so that a replay produces the same events.
+These changes produce the same event types as changes seen live. Their exact time is unknown, so the detection time is
+shown as an upper bound.
+
+Changes are found by comparing the cluster with a summary of the previous run. The summary is carried by the new run's
+first clock tick. It is therefore recorded like any other observation, and a replay produces the same events.
 """
 
 from collections.abc import Iterator, Sequence
@@ -22,11 +25,12 @@ _SOURCE: Final = "last run"
 
 
 def last_seen_in(state: ClusterState) -> LastSeen | None:
-    """Summarize a monitoring run's final members, leader and start times, so that the next run can detect changes.
+    """Summarize the cluster at the end of a monitoring run, so that the next run can detect changes.
 
     Returns:
-        The summary. A run that never received a member list passes on the previous run's summary, if any. A simulated
-        run gives None, so that a real cluster is never compared with a simulated one.
+        The summary, which includes the members, the leader and the time at which each node started. If this run never
+        received a member list, the previous run's summary (if any) is returned instead. For a simulated run the result
+        is None, so that a real cluster is never compared with a simulated one.
     """
     if state.is_simulated:
         return None
@@ -73,15 +77,18 @@ def first_tick(at_ns: EpochNs, seen: LastSeen) -> Observation:
 def compare_with_last_run(
     state: ClusterState, events: Sequence[Event], observation: Observation
 ) -> tuple[ClusterState, tuple[Event, ...]]:
-    """Append events for changes since the previous monitoring run. Each remembered value is compared only once.
+    """Create events for changes since the previous monitoring run.
+
+    The state holds a summary of that run, with values such as its leader and members. Each value is removed from the
+    summary once it has been compared with the current value, so a change is reported only once.
 
     Args:
         state: The state after the observation.
         events: The events found for the observation so far.
-        observation: Any observation. The clock tick that starts a run supplies the previous run's summary.
+        observation: The current observation. If it is the clock tick that starts a run, the summary is read from it.
 
     Returns:
-        The state, with the compared values removed from that summary, and `events` followed by the new events.
+        The state with the remaining summary, and `events` followed by the new events.
     """
     is_tick = observation.kind is Kind.TICK
     seen = state.last_seen
@@ -183,10 +190,15 @@ def _start_times(state: ClusterState) -> dict[str, int]:
 
 
 def _first_leader(seen: LastSeen, event: Event, new: LeaderChange) -> Event:
-    """Turn a monitoring run's first leader event into a leader change if an election happened since the previous run.
+    """Add the previous run's leader to this run's first `leader_change` event, if there was an election in between.
 
-    An election is inferred from a higher term or, if either term is unknown, from a different leader. An event whose
-    earliest possible time is already known is returned unchanged.
+    The first such event has no old leader, because this run has not seen one. An election is inferred from a higher
+    term or, if either term is unknown, from a different leader.
+
+    Args:
+        seen: The summary of the previous monitoring run.
+        event: The event. It is returned unchanged if it already has a lower bound on the time of the election.
+        new: The event's body.
     """
     is_elected = seen.term < new.term if seen.term and new.term else seen.leader != new.new_leader
     if not is_elected or event.after_ns is not None:

@@ -24,13 +24,15 @@ StoredEvents = tuple[Event, ...] | None
 def apply_as_recorded(
     state: ClusterState, observation: Observation, stored: StoredEvents
 ) -> tuple[ClusterState, tuple[Event, ...]]:
-    """Apply an observation, keeping the recorded events if they come from another application version.
+    """Apply an observation to the state, optionally using its recorded events instead of newly derived events.
+
+    A recording made by another version of the application might contain different events than this version derives.
 
     Args:
         state: The state before the observation.
         observation: The next observation.
-        stored: The recorded events of the observation, which replace the events and incidents that this version finds.
-            With None, this is the same as `apply_observation`.
+        stored: The events that the other version recorded for the observation. They replace the derived events, and
+            determine which incidents open and close. With None, this is the same as `apply_observation`.
 
     Returns:
         The new state, and the events.
@@ -54,8 +56,8 @@ class ClusterProjection:
         state: The current state. It is replaced on every observation, so it can be compared by identity.
         log: Recent events, updated in place.
         series: Time series for the graphs, updated in place.
-        is_restored: Whether the state came from a checkpoint. If so, a failed `apply` is retried once with a state
-            rebuilt from the servers' last reports.
+        is_restored: Whether the state came from a checkpoint. Such a state might be inconsistent, so a failed `apply`
+            is retried once with a state rebuilt from the servers' last reports.
     """
 
     def __init__(self, state: ClusterState, log: EventLog, series: SeriesStore, *, is_restored: bool = False) -> None:
@@ -87,10 +89,10 @@ class ClusterProjection:
 
 
 def blank_projection(now_ns: EpochNs, first_event: int = 0) -> ClusterProjection:
-    """Create an empty projection.
+    """Create a projection with no members, events or samples.
 
     Args:
         now_ns: The time of the initial state.
-        first_event: The sequence number of the first event.
+        first_event: The sequence number that the event log will assign to the first event added to it.
     """
     return ClusterProjection(ClusterState(now_ns=now_ns), EventLog(start=first_event), SeriesStore())

@@ -77,8 +77,8 @@ ReducerResult = tuple[ClusterState, tuple[Event, ...]]
 class _Update(NamedTuple):
     """Intermediate result passed between the reducer's stages.
 
-    `before` and `after` are the reporting server's state before and after the observation. `state` still contains
-    `before`.
+    `before` and `after` are the reporting server's state before and after the observation. `state` is the cluster
+    state, in which the server's entry has not been updated yet.
     """
 
     state: ClusterState
@@ -90,10 +90,10 @@ class _Update(NamedTuple):
 
     @property
     def message(self) -> DecodedFrame | None:
-        """The message that the server pushed, or None if there is none or it is a duplicate.
+        """The pushed message for which to create an event, or None if there is no message or it is a duplicate.
 
-        Also None for the "cannot resume" error that the bundled gateway sends after a restart, because the lost
-        messages are already reported as a `gap` event.
+        After a restart, the bundled gateway answers a request to resume the stream with a "cannot resume" error. This
+        error also gives None, because a `gap` event already reports the lost messages.
         """
         frame = self.parsed.frame
         is_reply = self.parsed.is_resumed is False and frame is not None and type(frame.body) is ServerError
@@ -441,6 +441,12 @@ def _track_events(state: ClusterState, events: list[Event], observer_name: str, 
 
     The counters track how many changes the monitor inferred from reports, and how many of those the server later
     announced itself.
+
+    Args:
+        state: The state after an observation.
+        events: All events of that observation.
+        observer_name: The server that the observation came from.
+        missing: The field that the server omitted from a pushed change ("term" or "address"), or "".
     """
     state = remember_events(state, events, missing)
 
@@ -463,10 +469,11 @@ def _track_events(state: ClusterState, events: list[Event], observer_name: str, 
 
 
 def _apply_missed_tick(state: ClusterState, last_ns: int, observation: Observation) -> ReducerResult:
-    """Evaluate the reports that arrived between the last clock tick and a suspension of the monitor.
+    """Run the health evaluation that was missed because the monitor was suspended, for example by system sleep.
 
-    By the first tick after the suspension, these reports have expired and would never be evaluated. Health is therefore
-    evaluated as of `last_ns`, the time of the previous observation.
+    Reports that arrived between the last clock tick and the suspension have expired by the time the monitor resumes,
+    and would never be evaluated. Health is therefore evaluated as of `last_ns`, the time of the last observation before
+    the suspension. `observation` is the first clock tick after it.
     """
     if state.last_tick is None or state.last_tick.received_ns >= last_ns or not has_slept(state, state.now_ns):
         return state, ()

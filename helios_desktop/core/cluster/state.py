@@ -38,7 +38,10 @@ from helios_protocol.topics import Topic
 STALE_AFTER_NS: Final = 2 * STATUS_PERIOD_NS + NS
 """Age at which a status becomes stale: two status periods, plus one second for network delay."""
 _EARLY_NS: Final = NS // 2
-"""Tolerance for a periodic message that appears early because the previous one was delayed."""
+"""Margin by which a periodic message can precede its due time and still count for that period.
+
+The due time is based on the previous message's arrival. If that message was delayed, the next one appears early.
+"""
 MAX_SPANS: Final = 2_000
 MAX_MESSAGE_TYPES: Final = 32
 NO_ANSWER: Final = frozenset(
@@ -85,7 +88,7 @@ class RateSample(Struct, frozen=True, gc=False):
 
 
 class CounterSample(Struct, frozen=True, gc=False):
-    """Timestamped counter value, used to compute a rate.
+    """A node's commit index at one moment. The commit rate is computed from consecutive samples.
 
     Attributes:
         delay_ns: Extra time that the message spent in transit, compared with the server's first message.
@@ -101,7 +104,10 @@ class CounterSample(Struct, frozen=True, gc=False):
 
     @property
     def sent_ns(self) -> EpochNs:
-        """Arrival time, corrected for variation in transit delay."""
+        """Estimated send time on the local clock: the arrival time minus the message's extra transit delay.
+
+        The result still includes the first message's unknown transit time, which cancels out between two samples.
+        """
         return self.at_ns - self.delay_ns
 
 
@@ -110,8 +116,8 @@ class SenderClock(Struct, frozen=True, gc=False):
 
     Attributes:
         delay_ns: Transit time of the last message relative to the first. May be negative.
-        timestamp_us: Last timestamp, in microseconds since the Unix epoch.
-        earliest_ns: Lower bound on the local time that corresponds to `timestamp_us`, including the transit delay.
+        timestamp_us: The server's timestamp in the last message, in microseconds since the Unix epoch.
+        earliest_ns: Lower bound on the local arrival time of a message sent exactly at `timestamp_us`.
         latest_ns: Corresponding upper bound, or 0 before the first timestamp. The bounds differ only if timestamps have
             one-second resolution.
         advanced_ns: Time at which the timestamp last advanced, or 0 if it has not since startup or a clock jump.
@@ -234,14 +240,15 @@ class Freshness(Struct, frozen=True, gc=False):
     is_stale: bool = True
     """True if the last status is too old (`ObserverState.stale_after_ns`), or if this connection has had none."""
     is_silent: bool = False
-    """Whether the monitor has reported the server's statuses as missing, and none has arrived since."""
+    """Whether the monitor has emitted a status timeout event for this server, and no status has arrived since."""
 
 
 class IntervalMean(Struct, frozen=True, gc=False):
     """Mean latency of one RPC type between two messages, derived from cumulative statistics.
 
-    Start with `IntervalMean()` and call `next_mean` for each latency message. The calculation would be wrong for a
-    server that reports a sliding window, so no mean is computed until several updates have looked cumulative.
+    Each latency message has an RPC count and an average. If these are cumulative, two messages give the mean of the
+    RPCs between them. The result would be wrong for a server that reports a sliding window, so no mean is computed
+    until several updates have looked cumulative. Start with `IntervalMean()` and call `next_mean` for each message.
 
     Attributes:
         fits: Confidence that the statistics are cumulative, as a count of updates that looked so. An update that cannot
@@ -301,9 +308,10 @@ class ObserverState(Struct, frozen=True, gc=False):
     raft_disabled: Sourced[str] | None = None
     """REST response indicating that Raft is disabled. Cleared by a status or a disconnect."""
     other_cluster: Sourced[str] | None = None
-    """The server's cluster ID or member list if it belongs to a different cluster, otherwise None.
+    """Identity of the server's cluster if that is not the monitored cluster, otherwise None.
 
-    While this is set, the server's statuses are discarded instead of being stored in `report`.
+    The value is the cluster ID, or the member IDs with one per line. While it is set, the server's statuses are
+    discarded instead of being stored in `report`.
     """
     status_clock: SenderClock = SenderClock()
     metrics_clock: SenderClock = SenderClock()
@@ -340,7 +348,7 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def server(self) -> str:
-        """User-facing term for this server: "member" or "server"."""
+        """User-facing term for this server: "member" for etcd, "server" for Helios."""
         return self.capabilities.server
 
     @property
@@ -358,7 +366,10 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def is_refused(self) -> bool:
-        """Whether the member's own server is refusing connections."""
+        """Whether the member's own server is refusing connections.
+
+        A refusal by a gateway that all nodes share does not count, because it says nothing about this member.
+        """
         # A `?node=` connection is named after its node, but a refusal comes from the gateway shared by all nodes.
         # Matching names are not enough to detect this: in recordings made over SSH, hosts are often named after
         # members.
@@ -395,10 +406,10 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def gone_ns(self) -> int:
-        """Latest time at which an unresponsive member can have gone down, or 0 if unknown.
+        """Upper bound on the time at which the member went down, assuming that it is down, or 0 if unknown.
 
-        This is when the connection failed or the next message was due, whichever came first. The property does not
-        check whether the member is actually down.
+        A running member would have kept its connection and sent its next message. The bound is therefore the time at
+        which the connection failed or that message was due, whichever came first.
         """
         last_ns = self.last_activity_ns
         due_ns = last_ns and last_ns + self.capabilities.status_period_ns
@@ -417,7 +428,10 @@ class ObserverState(Struct, frozen=True, gc=False):
         return has_failed or self.connection.phase in NOT_CONNECTED or self.is_late or self.is_tunnel_in_doubt
 
     def has_error_for_status(self, now_ns: int) -> bool:
-        """Return whether the server is connected, but has sent an `error` instead of its overdue status."""
+        """Return whether the server is connected, but has sent an `error` instead of a status overdue at `now_ns`.
+
+        One missed status is enough here, whereas `answers_without_status` requires two.
+        """
         last_ns = self.freshness.last_status_ns or 0
         is_overdue = self.connection.phase in RECEIVING and now_ns - last_ns > self.valid_ns
         is_wanted = self.traffic.topics[Topic.STATUS].requested
@@ -425,7 +439,10 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def is_tunnel_in_doubt(self) -> bool:
-        """Whether the connection failure might be caused by a tunnel or forwarded port rather than by the member."""
+        """Whether the connection failure might be caused by a tunnel or forwarded port rather than by the member.
+
+        A tunnel is suspected if the member has responded at this address, but advertises a different one.
+        """
         return self.connection.diagnosis is Diagnosis.FORWARDED_PORT
 
     @property
@@ -525,7 +542,14 @@ class RoleSpan(Struct, frozen=True, gc=False):
 
 
 class PendingKey(NamedTuple):
-    """Deduplication key for an event. `detail` is the new role, the peer change type or the snapshot index."""
+    """Key that matches two reports of the same change, so that they are merged into one event.
+
+    Attributes:
+        event_type: The type of change, such as "state_change", "peer_change" or "snapshot".
+        node: The ID of the affected node.
+        detail: The new role, the kind of peer change (such as "added") or the snapshot index, depending on the type.
+            Empty for custom metrics.
+    """
 
     event_type: str
     node: str
@@ -551,7 +575,7 @@ class WriteProgress(Struct, frozen=True, gc=False):
         term: The term of the writes, or 0 if unknown.
         after_ns: A lower bound on the time of the writes.
         at_ns: The time of the status that showed the writes.
-        progress: The new value.
+        progress: The commit index or revision after the writes.
     """
 
     term: int
@@ -589,8 +613,8 @@ class DataLoss(Struct, frozen=True, gc=False):
         detail: A description of the evidence, such as `the term fell from 7 to 1`.
         old_term: The term before the suspected loss, or None if the term did not decrease. The loss can only be ruled
             out if this term is reached again.
-        old_progress: The revision or commit index before the loss, used like `old_term`, or None if only the term is
-            checked.
+        old_progress: The revision or commit index before the loss, or None if only the term is checked. It must also be
+            reached again to rule out the loss.
         is_confirmed: Whether later reports confirmed the loss. A delayed message or a process that is still starting
             can look like data loss.
     """
@@ -732,15 +756,16 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def all_colour_slots(self) -> Mapping[str, int]:
-        """Colour slot of each member, for use with `member_colours`.
+        """Colour slot of each member, by ID. A slot is a number that selects a colour and line style.
 
-        Checkpoints from before 0.9.0 contain no slots, so their members are assigned slots in name order.
+        Pass the result to `member_colours`. Checkpoints from before 0.9.0 contain no slots, so their members are
+        assigned slots in name order.
         """
         return self.colour_slots or assign_slots({}, sorted_names({*self.role_spans, *self.nodes}))
 
     @property
     def server(self) -> str:
-        """User-facing term for an endpoint that the monitor connects to: "member" or "server"."""
+        """User-facing term for an endpoint that the monitor connects to: "member" for etcd, "server" for Helios."""
         return next((observer.server for observer in self.observers.values()), "server")
 
     @property
@@ -771,9 +796,9 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def active_observers(self) -> list[ObserverState]:
-        """The servers that still matter for monitoring: all except those of removed nodes and former addresses.
+        """The servers that count for data gaps, warnings and alerts.
 
-        Only these servers are considered for gaps in the data, warnings and alerts.
+        Servers of removed nodes are excluded, as are closed connections to addresses that the cluster no longer uses.
         """
         return [observer for observer in self.observers.values() if self._is_active(observer)]
 
@@ -819,9 +844,10 @@ class ClusterState(Struct, frozen=True, gc=False):
         return node in self.earlier_nodes.values() or (bool(self.members) and node in self.role_spans)
 
     def role_text(self, role: Role) -> str:
-        """Return a role's display name in lower case.
+        """Return a role's display name in lower case, such as "follower".
 
-        `Role.CANDIDATE` is displayed as "leaderless" if the servers do not report that role explicitly.
+        Some servers do not reveal whether a member without a leader is standing for election or just voting. For these
+        servers, `Role.CANDIDATE` is displayed as "leaderless".
         """
         return next(
             (observer.capabilities.role_text(role) for observer in self.observers.values() if observer.node), role.value

@@ -37,7 +37,10 @@ class SeedHistory(Protocol):
     observations: Iterator[Observation]
 
     def catch_up(self) -> Iterator[Observation]:
-        """Yield the unread history up to the current second, without switching to real time."""
+        """Simulate the demo up to the current second, and yield the observations that have not been read yet.
+
+        Unlike exhausting `observations`, this leaves the demo paused, so a later call can extend the history further.
+        """
 
 
 @dataclass(frozen=True)
@@ -142,7 +145,10 @@ class ClusterConfig:
 
     @property
     def lacks_login(self) -> bool:
-        """Whether the user must log in first, because the servers use tokens and the password is missing."""
+        """Whether the user must enter a password before connecting.
+
+        True if the servers use token authentication, and the credentials have a username but no password.
+        """
         return accepts_tokens(self.addresses) and self.credentials.has_login and not self.credentials.password
 
     # Credential scope

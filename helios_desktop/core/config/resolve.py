@@ -269,7 +269,11 @@ def _addresses(name: str, saved_cluster: SavedCluster | None, saved_clusters: Sa
 
 
 def _without_assumed_tls(address: Address, text: str) -> Address:
-    """Downgrade a gateway address to http, unless `text` has an explicit scheme or the port is 443."""
+    """Return a gateway address with the http scheme, unless the user entered a scheme or the port is 443.
+
+    Used for `--allow-plain-text`. `text` is the address as the user entered it. Other kinds of address, such as etcd
+    members, are returned unchanged.
+    """
     is_assumed = address.is_helios and "://" not in text and address.port != _HTTPS_PORT
     return replace(address, scheme="http") if is_assumed else address
 
@@ -311,9 +315,16 @@ async def _refuse_plain_text(addresses: Sequence[Address], *, may_resolve_later:
 async def _with_local_access(
     source: SourceOptions, environment: Mapping[str, str]
 ) -> tuple[SourceOptions, Mapping[str, str]]:
-    """Fill in options from local environment variables and files, for a source like `etcd` or `etcd://one:2379`.
+    """Fill in missing options from this machine's client settings, such as the `ETCDCTL_*` variables.
 
-    Command line options take precedence. Raises `ResolveError`.
+    This applies to a source like `etcd` or `etcd://one:2379`. If the source has no address, local certificate files can
+    be used too. Command line options take precedence.
+
+    Returns:
+        The completed options, and `environment` with the local password added if it applies to the user.
+
+    Raises:
+        ResolveError: The local settings are unusable, and the command line gives no certificate to use instead.
     """
     kind = source_of_scheme(source.name)
     has_address = kind is None

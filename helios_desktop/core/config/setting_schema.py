@@ -152,7 +152,10 @@ def _setting(section: str, field: inspect.Field) -> Setting:
 
 
 def _in_order(of: inspect.Type, values: tuple[str, ...]) -> inspect.Type:
-    """Return the type with its Literal values in declaration order."""
+    """Return the type `of` with its Literal values in declaration order, including inside a set or mapping.
+
+    `values` lists the setting's choices in that order. If it is empty, the order is unchanged.
+    """
     # WORKAROUND(msgspec 0.23): `inspect` sorts the values. Remove this function when it keeps their order.
     match of:
         case inspect.LiteralType():

@@ -26,7 +26,11 @@ EVERYTHING: Final = EventFilter()
 
 
 class TimelineCache:
-    """Lock-protected timeline cache shared by an export's row count, preview and output."""
+    """Thread-safe cache for an export source's open file and timeline.
+
+    An export reads its source several times: to count the rows, to show a preview and to write the output. The cache
+    avoids rebuilding the timeline each time.
+    """
 
     def __init__(self) -> None:
         self._lock = threading.Lock()

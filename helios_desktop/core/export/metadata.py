@@ -218,7 +218,8 @@ def meta_record(
         meta: The export's metadata.
         counted: Counts and time range of the exported records.
         file_format: A `Format` value such as "events" or "frames", which is written under the key `format`.
-        has_events: False if observations were counted instead of events.
+        has_events: Whether the export contains events rather than raw observations. This selects the keys for the
+            counts: `events` and `by_type` if true, otherwise `observations` and `by_kind`.
     """
     total_key = "events" if has_events else "observations"
     counts_key = "by_type" if has_events else "by_kind"

@@ -37,7 +37,7 @@ COLUMNS: Final = 600
 MAX_LANES: Final = 20
 GRAPH_WIDTH: Final = 1_000
 GRAPH_HEIGHT: Final = 100
-"""Width and height of the SVG path coordinate system, which is stretched to fill the graph."""
+"""Height of the SVG path coordinate system, which is stretched to fill the graph."""
 MAX_CURVES: Final = 60
 _MAX_GAP_S: Final = 9 * STATUS_PERIOD_S
 """Maximum time between two samples that are joined by a line. A longer interval is drawn as a gap."""
@@ -212,10 +212,13 @@ class Curve:
         np.maximum.at(self._high, columns, values)
 
     def hold(self, state: SeriesLike, until_s: float) -> None:
-        """Forward-fill the curve's time slices before `until_s` from the series `state`.
+        """Forward-fill the curve from a gauge or total, whose values remain valid between samples.
 
-        Each slice gets the value in effect at its start. Use this for gauges and totals, whose values remain
-        valid between samples. A later call can overwrite the filled values.
+        Each column (time slice) gets the value in effect at its start. A later call can overwrite the filled values.
+
+        Args:
+            state: The samples of the gauge or total. Must not be empty.
+            until_s: Only columns that start before this time, in epoch seconds, are filled.
         """
         starts_s = np.linspace(self._span[0] / NS, self._span[1] / NS, COLUMNS, endpoint=False)
         is_covered = (starts_s >= state.times_s[0]) & (starts_s < until_s)

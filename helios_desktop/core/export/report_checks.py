@@ -33,10 +33,10 @@ _DESCRIBED: Final = ("term", "commit_rate")
 The report describes these metrics in prose instead, under "Leader" and "Writes".
 """
 _MAX_WAIT_NS: Final = 7 * NS
-"""Upper limit on the grace period at the start of a recording session.
+"""Maximum time allowed for a recording session's first messages to arrive.
 
-Missing data in this period is not reported as a gap. The period normally lasts as long as a server's status counts as
-current, which is very long for log sources.
+The report does not count this wait as missing data. The allowance is normally the time it takes a server's status to
+become stale. It needs a cap because that time is very long for log sources.
 """
 _UNMEASURED: Final = "Disks, database and load were not measured."
 _CLIENTS: Final = "The clients, and the network between them and the cluster, were not observed."
@@ -337,9 +337,15 @@ def _unmeasured_text(summary: RangeSummary, curves: Sequence[Curves], missing: S
 
 
 def _rules_without_graphs(sessions: Sequence[RecordedPart], measured: Container[str]) -> tuple[list[str], list[str]]:
-    """Return two lists of rule labels: the rules that had enough data to be checked, and those that did not.
+    """Return the quoted labels of health rules that have no graph, as (checked, unchecked) lists.
 
-    Only rules that have no graph and define their own data requirement are included.
+    Only rules that define their own data requirement are considered. A rule counts as checked if it had the required
+    data for every member at the end of at least one session.
+
+    Args:
+        sessions: The recording sessions in the report, oldest first.
+        measured: The keys of the graphs that have data. A label is not listed as unchecked if a rule with that label
+            uses one of these graphs.
     """
     all_rules = rules_for(sessions[-1].end.source)
     rules = [rule for rule in all_rules if rule.can_see is not is_participating and not rule.graphs]

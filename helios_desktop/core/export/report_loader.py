@@ -34,7 +34,7 @@ from helios_protocol.timestamps import EpochNs
 MAX_INCIDENT_EVENTS: Final = 10_000
 _SESSIONS_SHARE: Final = 0.2
 _SAMPLES_SHARE: Final = 0.7
-"""Fractions of the progress bar allotted to reading sessions and samples."""
+"""Fraction of the progress bar allotted to reading graph samples."""
 
 
 @dataclasses.dataclass(frozen=True)

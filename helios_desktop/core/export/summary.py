@@ -104,9 +104,14 @@ def importance(incident: Incident) -> tuple[int, tuple[bool, int], Severity, boo
 
 
 def times_without_data(periods: Sequence[Row], states: Sequence[ClusterState], span: RangeNs) -> list[RangeNs]:
-    """Return the periods within `span` that have no data.
+    """Return the (start, end) of each data gap in a time range, sorted by time.
 
-    In each period, either nothing was recorded or no server reported. The periods can overlap.
+    During a gap, either nothing was recorded or no server reported. Gaps can overlap. Very short gaps are omitted.
+
+    Args:
+        periods: Timeline rows that have a duration. Only the rows about missing data are used.
+        states: The last state of each session, which lists the times when no server reported.
+        span: The time range, to which the gaps are clipped.
     """
     gaps = [(row.at_ns, row.until_ns) for row in periods if row.type in NO_DATA_TYPES]
     for state in states:
@@ -391,7 +396,11 @@ def _is_certain(outage: Outage) -> bool:
 
 
 def _total(outages: Sequence[Outage], noun: str) -> str:
-    """Format the number of outages and their total duration."""
+    """Format the number of outages and their total duration as a sentence.
+
+    `noun` is the singular term for an outage. For example, "more interruption" gives `2 more interruptions lasted 0.9
+    to 1.3 s in all.`
+    """
     limits_ns = [outage.longest_ns for outage in outages if outage.longest_ns is not None]
     longest_ns = sum(limits_ns) if len(limits_ns) == len(outages) else None
     duration = duration_range_text(sum(outage.shortest_ns for outage in outages), longest_ns)

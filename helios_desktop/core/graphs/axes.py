@@ -196,7 +196,10 @@ class AxisRange(NamedTuple):
 
 
 def _unit_of(text: Callable[[float], str], value: float) -> tuple[float, str]:
-    """Return the scale factor (a power of ten) and unit that the formatter `text` uses for a positive value."""
+    """Return the scale factor (a power of ten) and unit that the formatter `text` uses for a positive value.
+
+    For example, if 2000 is formatted as `2 s`, the result is `(0.001, "s")`.
+    """
     number, unit = split_unit(text(value))
     return 10.0 ** round(math.log10(float(plain_numbers(number).replace(" ", "")) / value)), unit
 

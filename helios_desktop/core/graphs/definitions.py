@@ -361,7 +361,13 @@ def latency_graph(keys: Collection[SeriesKey], rpc: str, statistic: str) -> Grap
 
 
 def _percentile_graph(rpcs: Sequence[str], statistic: str) -> GraphDefinition:
-    """Build the latency graph for one statistic, such as "p99". In `rpcs`, "" means AppendEntries."""
+    """Build the latency graph for one statistic.
+
+    Args:
+        rpcs: The RPC types whose series can be drawn, where "" means AppendEntries. The first type determines the
+            graph's title and other settings.
+        statistic: The statistic to draw, such as "p99".
+    """
     graph = GraphDefinition(
         key=LATENCY,
         title=f"Latency {statistic}",

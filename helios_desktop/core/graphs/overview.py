@@ -147,7 +147,11 @@ def _lag_on_card(name: str, state: ClusterState) -> Point | None:
 
 
 def _is_of_former_leader(mean: _LineValue, state: ClusterState, at_s: float) -> bool:
-    """Return whether a former leader's mean value may still include measurements from its time as leader."""
+    """Return whether a node's histogram mean could include measurements from before it lost leadership.
+
+    A mean covers a preceding interval, so it lags behind a role change. Returns False if the node is the leader at
+    `at_s` (epoch seconds), or had not been the leader by then.
+    """
     spans = [span for span in state.role_spans.get(mean.name, ()) if span.since_ns / NS <= at_s]
     ends_s = [following.since_ns / NS for span, following in pairwise(spans) if span.role is Role.LEADER]
     if not ends_s or spans[-1].role is Role.LEADER:
@@ -206,7 +210,11 @@ def _note(
 
 
 def _highest(samples: SeriesLike, edges_s: Array) -> Array:
-    """Return the maximum per bucket. Empty buckets use the value in effect at their start."""
+    """Return the highest sample value in each time bucket.
+
+    `edges_s` contains the bucket boundaries in epoch seconds. A bucket without samples gets the value in effect at its
+    start, or NaN if there is none.
+    """
     peaks = values_at(samples, edges_s[:-1])
     begins = np.searchsorted(samples.times_s, edges_s)
     has_samples = np.diff(begins) > 0

@@ -41,7 +41,7 @@ _log = logging.getLogger(__name__)
 CHECKPOINT_EVERY: Final = 500
 """Number of observations between checkpoints. Bounds the replay needed to seek to any point in time."""
 CHECKPOINT_BYTES: Final = 16 * 1024 * 1024
-"""Number of queued bytes that triggers an early checkpoint.
+"""Number of bytes recorded since the last checkpoint at which the next checkpoint becomes due early.
 
 Retention cannot delete anything after the last checkpoint, so large messages need more frequent checkpoints.
 """

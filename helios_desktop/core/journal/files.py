@@ -292,7 +292,12 @@ def _sync(path: Path) -> None:
 
 
 def _check_header(path: Path) -> None:
-    """Validate the file header, raising specific errors for cases that SQLite does not distinguish."""
+    """Validate the file header, to give more specific errors than SQLite does.
+
+    Raises:
+        RecordingError: The file is empty, is not an SQLite database, or has all its data in a missing write-ahead log.
+        DamagedError: The file is truncated.
+    """
     with path.open("rb") as file:
         header = file.read(_HEADER_BYTES)
     if not header:

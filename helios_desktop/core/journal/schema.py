@@ -35,11 +35,15 @@ This application uses it to identify the format. The Unix `file` command also pr
 VERSION: Final = 4
 OWNER: Final = "owner"
 PLACES: Final = "places"
-"""`meta` keys used to match a cluster to its journal (see `journal_lookup.py`). Not present in recordings."""
+"""`meta` keys used to match a cluster to its journal (see `journal_lookup.py`). Not present in recordings.
+
+The `OWNER` entry identifies the saved cluster. The `PLACES` entry lists the servers' addresses, one per line.
+"""
 CLOCK_DIFFERS: Final = "clock_differs"
 """`meta` key that flags a large clock offset.
 
-Its value is non-empty if the local and server clocks differed by more than a day when last compared.
+Its value is non-empty if the local and server clocks differed by more than a day when last compared. While it is set,
+no data is deleted because of its age.
 """
 
 HAS_OTHER_CHARACTERS: Final = (

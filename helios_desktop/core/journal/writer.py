@@ -335,7 +335,11 @@ class Writer:
         self._run = self._connection.execute(insert, (started_ns, first_seq, first_event, program, fold)).lastrowid or 0
 
     def _leave_gap(self, since_ns: int, until_ns: int) -> None:
-        """Record a gap after the last data received from the cluster, to be backfilled later."""
+        """Record a gap to be backfilled from a gateway's history, which covers [since_ns, until_ns].
+
+        First, trailing recording runs that contain only connection attempts are deleted. The gap then starts at
+        `since_ns` or just after the last remaining observation, whichever is later.
+        """
         execute = self._connection.execute
         while (run := execute("SELECT id, first_seq FROM run ORDER BY first_seq DESC LIMIT 1").fetchone()) is not None:
             if self._has_responses(run[1]):

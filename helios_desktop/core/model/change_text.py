@@ -33,9 +33,10 @@ _UNINDEXED_WORDS: Final = {
     "node_reachable": "was",
     "status_resumed": "reported",
 }
-"""Words that appear in an event's timeline message but not in its indexed summary, by event type.
+"""Words of a timeline message that are missing from the journal's full-text index, by event type.
 
-Only covers the types that the timeline looks up in the journal's full-text index.
+The index contains an event's summary, which the timeline rephrases for display. A search must also find the words that
+this adds. Only the types that the timeline looks up in the index are listed.
 """
 _PEER_CHANGES: Final = {"added": "to the cluster", "removed": "from the cluster", "promoted": "to a voter"}
 _LEADING_ADDRESS: Final = re.compile(r"^\S+:\d+: ")
@@ -43,7 +44,10 @@ _LEADING_ADDRESS: Final = re.compile(r"^\S+:\d+: ")
 
 
 def was_leader_already(event: Event) -> bool:
-    """Return whether the event reports the initial leader, whose election was not observed."""
+    """Return whether the event names the first known leader, which was elected before the monitor could observe it.
+
+    Such an event reads "node1 was leader" instead of "node1 became leader".
+    """
     return isinstance(event.body, LeaderChange) and event.body.old_leader is None and event.after_ns is None
 
 
@@ -107,7 +111,11 @@ def _in_term(what: str, term: int | None) -> tuple[str, str]:
 
 
 def subject_of(event: Event) -> str:
-    """Return the node that an event refers to, falling back to the server that reported it."""
+    """Return the name of the node or server that an event's timeline message is about.
+
+    This is the affected node, if any. Otherwise it is the reporting server, or "" for types such as `term_change`,
+    where the reporting server is irrelevant.
+    """
     if event.type in ("term_change", "subscription", "monitor_suspended", *OTHER_CLUSTER):
         return event.node  # the reporting server is irrelevant for these types
     return event.node or event.observer
@@ -124,10 +132,11 @@ def matches_unindexed_word(event_type: str, token: str) -> bool:
 
 
 def describe_change(event: Event) -> tuple[str, str]:
-    """Describe an event as (main text, detail), such as `("node1 became leader,", "term 5")`.
+    """Format an event as a timeline message.
 
-    The subject is the affected node, or else the reporting server. If the detail is "", the main text ends with a full
-    stop.
+    Returns:
+        The main text and the detail that continues it, such as `("node1 became leader,", "term 5")`. If there is no
+        detail, the main text ends with a full stop and the detail is "".
     """
     subject = subject_of(event)
     what, more = _describe(event, subject)

@@ -1,7 +1,7 @@
 """zlib compression with protection against decompression bombs.
 
-A stream may expand to at most `MAX_RATIO` times its size. Data that compresses better is padded with trailing zeros,
-which zlib ignores.
+`decompress` rejects a stream that expands to more than `MAX_RATIO` times its size. To keep highly compressible data
+within that limit, `compress` pads the stream with trailing zeros, which zlib ignores.
 """
 
 import zlib
@@ -10,9 +10,9 @@ from typing import Final
 MAX_RATIO: Final = 50
 """Maximum compression ratio. Messages from a healthy cluster compress about 20:1; zlib can exceed 1000:1."""
 MAX_BYTES: Final = 128 * 1024 * 1024
-"""Maximum decompressed size of a value.
+"""Default limit on the decompressed size of a stream.
 
-This leaves space for the largest frame (16 MiB), even if JSON escaping turns each of its bytes into six.
+The largest server message (16 MiB) fits, even if JSON escaping turns each of its bytes into six.
 """
 
 

@@ -70,7 +70,10 @@ class ConnectionEvent(Struct, frozen=True, gc=False):
 
     @property
     def reason(self) -> str:
-        """The cause and error detail formatted as a phrase, or "" if there is neither."""
+        """The reason for the phase change as a phrase, such as `connection refused`, or "" if there is none to show.
+
+        An error message follows the cause in parentheses, or replaces the cause if the message already mentions it.
+        """
         cause = "" if self.cause is Cause.ASKED else _CAUSE_TEXTS.get(self.cause, self.cause.value.replace("_", " "))
         if not self.detail:
             return cause
@@ -112,9 +115,11 @@ class Gap(Struct, frozen=True, gc=False):
     lost: int | None = None
 
     def summary(self, event_type: str) -> str:
-        """Return a line like `no connection for 12.4 s`.
+        """Return a line like `no connection for 12.4 s` or `3 messages dropped within 12.4 s`.
 
-        For a `subscription` event, the line instead says which topic was turned on or off.
+        Args:
+            event_type: "gap" or "subscription". For "subscription", the line instead says which topic was turned on or
+                off.
         """
         if event_type == "subscription" and self.topic is not None:
             return f"Subscription turned {'off' if self.until_ns is None else 'on'}: {SUBSCRIPTIONS[self.topic].name}"
@@ -256,7 +261,10 @@ class NodeRestarted(Struct, frozen=True, gc=False):
     new_uptime_ns: DurationNs
 
     def summary(self, _event_type: str) -> str:
-        """Return a line like `node1 restarted: up 3 s, before at least 2 h`."""
+        """Return a line like `node1 restarted: up 3 s, before at least 2 h`.
+
+        The first duration is the new uptime. The second is the last uptime reported before the restart.
+        """
         uptime = age_text(self.new_uptime_ns)
         before = age_text(self.old_uptime_ns)
         return f"{self.node_id} restarted: up {uptime}, before at least {before}"
@@ -271,9 +279,14 @@ class NodeRestarted(Struct, frozen=True, gc=False):
 
 
 class NodeCrashed(Struct, frozen=True, gc=False):
-    """Body of a `node_crashed` event, emitted when the gateway's crash counter increases.
+    """Body of a `node_crashed` event, emitted when the crash counter of a node's gateway increases.
 
-    The gateway detects a crash at the next startup. `old_crashes` and `new_crashes` are cumulative counts.
+    The gateway only detects a crash at the next startup, so the node is already running again.
+
+    Attributes:
+        node_id: The node that crashed.
+        old_crashes: The total number of crashes reported previously.
+        new_crashes: The total number of crashes reported now.
     """
 
     node_id: str
@@ -303,7 +316,10 @@ class ClusterReset(Struct, frozen=True, gc=False):
     new_commit_index: int
 
     def summary(self, _event_type: str) -> str:
-        """Return a warning that the cluster may have been replaced or restored, citing the values that decreased."""
+        """Return a line like `this may be another cluster, or a restored one: the term fell from 9 to 2`.
+
+        If the commit index also decreased, its old and new values are appended.
+        """
         text = f"this may be another cluster, or a restored one: the term fell from {self.old_term} to {self.new_term}"
         indices = f", and the commit index from {self.old_commit_index} to {self.new_commit_index}"
         return text + indices if self.new_commit_index < self.old_commit_index else text
@@ -314,7 +330,12 @@ class ClusterReset(Struct, frozen=True, gc=False):
 
 
 class OtherCluster(Struct, frozen=True, gc=False):
-    """Body of `unknown_members` and `simulation_began` events, emitted when a different cluster seems to respond."""
+    """Body of `unknown_members` and `simulation_began` events, emitted when a different cluster seems to respond.
+
+    Attributes:
+        members: For `unknown_members`, the reported member IDs, none of which the monitor recognizes. Otherwise empty.
+        is_simulated: True for `simulation_began`, which means that a demo server responds in place of the real cluster.
+    """
 
     members: tuple[str, ...] = ()
     is_simulated: bool = False
@@ -338,11 +359,11 @@ class LatencyRise(Struct, frozen=True, gc=False):
         rpc: The RPC type as named by the server, or "" for all types combined.
         peak_ms: The highest average latency so far in the spike. Cumulative averages are first converted to averages
             over the interval between consecutive messages.
-        usual_ms: The median before the spike.
+        usual_ms: The baseline, which is the median latency before the spike.
         since_ns: The arrival time of the first high value.
         until_ns: The time at which latency returned to normal, or None while the spike is ongoing. If reports stopped
             during the spike, this is the time of the last high value.
-        is_end_seen: False if reports stopped while the latency was high.
+        is_end_seen: Whether latency was seen to return to normal. False if reports stopped while it was high.
         peer: The target follower, or "" for all. Per-peer values are medians instead of averages.
     """
 
@@ -356,7 +377,11 @@ class LatencyRise(Struct, frozen=True, gc=False):
     peer: str = ""
 
     def summary(self, _event_type: str) -> str:
-        """Describe the peak and baseline latency of an ongoing spike, or how a finished spike ended."""
+        """Return a line like `Latency of AppendEntries on node1 rose to 80 ms (usually 12 ms)`.
+
+        For a finished spike, the line instead ends with `fell again`, or with `is no longer reported` if reports
+        stopped.
+        """
         if self.peer:
             what = f"Median latency from {self.node_id} to {self.peer}"
         else:
@@ -430,7 +455,7 @@ class Event(Struct, frozen=True, gc=False):
         observer: The gateway that reported the event.
         node: The affected node, or "" for cluster and connection events.
         body: The payload, whose class depends on `type`.
-        observation: The server's report of the event. Without a report, the observation that triggered the event.
+        observation: The message in which a server reported the event, or else the observation that triggered the event.
             Includes the raw text.
         evidence: For an inferred event, the last observation with the old state and the first with the new state,
             oldest first. For a server-reported event, any observations that supplied missing details.
@@ -459,7 +484,11 @@ class Event(Struct, frozen=True, gc=False):
 
     @property
     def follows_gap(self) -> bool:
-        """Whether the change occurred during a monitoring gap, so that the event's time is only an upper bound."""
+        """Whether the event is an inferred change that occurred at an unknown time during a monitoring gap.
+
+        An example is a new term that is first seen after a reconnect. The event's time is then the time of detection,
+        which can be much later than the change.
+        """
         if not (self.is_derived and isinstance(self.body, _CHANGES)) or self.after_ns == self.at_ns:
             return False
 
@@ -515,16 +544,20 @@ _SPACES_AND_CONTROLS: Final = re.compile(r"[\x00-\x20\x7f-\x9f\u2028\u2029\u200e
 
 
 def summary(event: Event) -> str:
-    """Return a sanitized one-line summary of the event, truncated to `MAX_CHARACTERS`.
+    """Return a one-line summary of the event, such as `term 4 → 5`, sanitized and truncated to `MAX_CHARACTERS`.
 
-    If the change occurred during a monitoring gap, its exact time is unknown, so `(by this time)` is appended.
+    If the event reports a change that occurred during a monitoring gap, the exact time is unknown, so `(by this time)`
+    is appended.
     """
     text = body_summary(event)
     return sanitize_line(f"{text} {BY_THEN}" if event.follows_gap else text)
 
 
 def body_summary(event: Event) -> str:
-    """Return the unsanitized summary of an event's body."""
+    """Describe an event's body in a short text, such as `term 4 → 5`.
+
+    The result can contain untrusted text from a server. Pass it through `sanitize_line` before displaying it.
+    """
     return message_summary(event.body) if isinstance(event.body, Body) else event.body.summary(event.type)
 
 

@@ -17,7 +17,10 @@ _EVENT_BYTES: Final = 600
 _METRIC_BYTES: Final = 320
 _LABEL_BYTES: Final = 150
 _NUMBER_BYTES: Final = 32
-"""Approximate per-object overhead in CPython, excluding string contents."""
+"""Approximate memory usage in CPython of one number in a metric's buckets or observed values.
+
+Like the three estimates above, this is a per-object overhead that excludes string contents.
+"""
 _LARGE_BYTES: Final = 64 * 1024
 
 _Group = tuple[str, bool]
@@ -33,7 +36,10 @@ def metric_bytes(name: str, metric: Metric) -> int:
 
 
 def metrics_bytes(body: Fact) -> int:
-    """Estimate the memory usage of a body's custom metrics, in bytes. Return 0 if it has none."""
+    """Estimate the memory usage of the custom metrics in an event's body, in bytes.
+
+    Only status and custom metrics messages can contain them. Return 0 for a body without any.
+    """
     if type(body) is CustomMetrics:
         metrics = body.metrics
     elif type(body) is Status and body.custom_metrics is not None:
@@ -78,9 +84,10 @@ class EventCache:
         return list(self._events)
 
     def of_types(self, types: Container[str]) -> list[int]:
-        """Return the sorted numbers of the cached events whose type is in `types`.
+        """Return the sorted event numbers of the cached events whose type is in `types`.
 
-        Events with an unrecognized type (not in `EVENT_TYPES`) are always included, because they share a group.
+        The cache stores all unrecognized types (those not in `EVENT_TYPES`) in one group, and selects whole groups.
+        Events of unrecognized types are therefore always included, even if they were not requested.
         """
         groups = (sizes for (name, _is_large), sizes in self._sizes.items() if not name or name in types)
         return sorted(chain.from_iterable(groups))

@@ -10,7 +10,10 @@ from typing import Final
 from msgspec import Struct
 
 OTHER_CLUSTER: Final = frozenset({"cluster_reset", "unknown_members", "simulation_began"})
-"""Event types indicating that the monitored addresses may now belong to a different cluster than before."""
+"""Event types suggesting that the monitored addresses now lead to a different cluster.
+
+For example, the servers list none of their previous members. The GUI shows a warning after such an event.
+"""
 
 
 class Severity(IntEnum):

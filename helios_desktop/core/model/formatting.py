@@ -41,7 +41,10 @@ _MONTHS: Final = (
 
 
 def plain_numbers(text: str) -> str:
-    """Replace no-break spaces and minus signs in numbers with ASCII, so that `grep "2.0 s"` matches."""
+    """Convert the formatted numbers in `text` to ASCII, so that `grep "2.0 s"` matches.
+
+    A no-break space after a digit becomes an ordinary space. A Unicode minus sign before a digit becomes a hyphen.
+    """
     return text if text.isascii() else _MINUS_BEFORE_DIGIT.sub("-", _SPACE_AFTER_DIGIT.sub(" ", text))
 
 
@@ -92,10 +95,13 @@ def amount_text(amount: float | None, unit: str = "") -> str:
 
 
 def precise_number_text(number: float | None) -> str:
-    """Format a server-supplied number, like `99.96` or `1 204.5`.
+    """Format a server-supplied number with little rounding, like `99.96` or `1 204.5`.
 
-    The number is rounded to six significant digits. More digits are kept if the result would look like an integer, so
-    99.99999 is not shown as `100`. None, NaN and infinity are formatted as `—`.
+    The number is rounded to six significant digits. Up to twelve are kept if a fraction would otherwise look like an
+    integer, so 99.99999 is not shown as `100`.
+
+    Magnitudes below 0.0001 or from a million upwards are formatted by `amount_text` instead. None, NaN and infinity are
+    formatted as `—`.
     """
     if number is None or not 1e-4 <= abs(number) < 1e6:
         return amount_text(number)
@@ -161,7 +167,10 @@ def signed_text(text: Callable[[float], str], difference: float) -> str:
 
 
 def two_digits(value: float) -> float:
-    """Round to two significant digits, so that displayed values do not change with every sample."""
+    """Round to two significant digits, for example 483 to 480.
+
+    This hides small fluctuations, so that a displayed measurement does not change with every sample.
+    """
     return float(f"{value:.2g}")
 
 
@@ -204,10 +213,10 @@ def rough_age_text(duration_ns: float) -> str:
 
 
 def length_text(since_ns: EpochNs, until_ns: EpochNs) -> str:
-    """Format the length of a period, like `3 min 5 s` or `40 ms`.
+    """Format the duration between two times, like `3 min 5 s` or `40 ms`.
 
-    For periods of a second or more, both ends are truncated to whole seconds so that the length is consistent with the
-    displayed times.
+    If the times are at least a second apart, both are first truncated to whole seconds, as they are for display. The
+    duration then matches the displayed times: 10:31:00.9 to 10:31:02.1 gives `2 s`.
     """
     if until_ns - since_ns < NS:
         return duration_text(until_ns - since_ns)
@@ -230,8 +239,10 @@ def duration_text(duration_ns: float) -> str:
 def duration_range_text(shortest_ns: int, longest_ns: int | None) -> str:
     """Format a minimum and a maximum duration as a range, such as `0.9 to 1.3 s`.
 
-    The minimum is rounded down, and is omitted if it is below 0.1 s (`up to 1.3 s`). The maximum is rounded up, and is
-    omitted if it is None (`at least 14 s`). If both are omitted, the result is "".
+    The minimum is rounded down and the maximum up, to tenths of a second below 10 s and to whole seconds otherwise.
+
+    A minimum below 0.1 s is omitted (`up to 1.3 s`), and so is a maximum of None (`at least 14 s`). If both are
+    omitted, the result is "".
     """
     is_in_seconds = (longest_ns or shortest_ns) < 120 * NS
 
@@ -264,9 +275,10 @@ class TimeStyle(StrEnum):
 
 
 Zone = TimeStyle | tzinfo | None
-"""The time zone in which to display a time, where None means local time.
+"""The time zone in which to display a time: a `tzinfo`, a time style, or None for local time.
 
-Functions that only format absolute times also treat `TimeStyle.RELATIVE` as local time.
+A time style selects UTC, local time or relative times ("5 s ago"). Functions that only format absolute times treat the
+relative style as local time.
 """
 
 
@@ -297,7 +309,9 @@ def moment(at_ns: EpochNs, zone: Zone) -> datetime:
 def zone_label(zone: Zone, at_ns: EpochNs) -> str:
     """Return the label shown next to a time: `UTC`, `UTC+02:00`, or `ago` for relative times.
 
-    A `zone` of None means local time.
+    Args:
+        zone: The time zone or time style, or None for local time.
+        at_ns: The time to label. It is needed because a zone's UTC offset changes with DST.
     """
     return "ago" if zone is TimeStyle.RELATIVE else _offset(moment(at_ns, zone), zone)
 
@@ -390,9 +404,10 @@ def offset_s(at_ns: EpochNs, zone: Zone) -> int:
 
 
 def repeated_offset(at_ns: EpochNs, zone: Zone) -> str:
-    """Return the UTC offset, like `+01:00`, if the time is ambiguous due to a DST change, or "" otherwise.
+    """Return the UTC offset, like `+01:00`, of a clock time that occurs twice, or "" for any other time.
 
-    A `zone` of None means local time.
+    When DST ends and clocks go back, a time such as 02:15 is repeated. The offset tells the two occurrences apart. A
+    `zone` of None means local time.
     """
     back_ns = (offset_s(at_ns - DAY_NS, zone) - offset_s(at_ns + DAY_NS, zone)) * NS
     is_repeated = back_ns > 0 and offset_s(at_ns - back_ns, zone) != offset_s(at_ns + back_ns, zone)
@@ -502,8 +517,10 @@ class TimeFormatter:
 def _offset(at: datetime, zone: Zone = None) -> str:
     """Format a time's UTC offset as `UTC` or `UTC+02:00`.
 
-    The `LOCAL` and `RELATIVE` styles show a zero offset as `UTC+00:00`, so that they can be told apart from the UTC
-    style.
+    Args:
+        at: The time, already converted to the display zone.
+        zone: The display zone, which only affects how a zero offset is shown. The local and relative styles show
+            `UTC+00:00`, so that they can be told apart from the UTC style.
     """
     offset = at.strftime("%z")
     is_utc = offset == "+0000" and zone not in (TimeStyle.LOCAL, TimeStyle.RELATIVE)

@@ -22,8 +22,8 @@ from helios_protocol.timestamps import DurationNs, EpochNs
 class Health(StrEnum):
     """Overall health level.
 
-    DEGRADED means that writes work but something needs attention. CRITICAL means that writes have stopped or data may
-    be lost.
+    DEGRADED means that writes work but something needs attention. CRITICAL means that writes have stopped or there is a
+    risk of data loss.
     """
 
     HEALTHY = "healthy"
@@ -43,12 +43,13 @@ class Writes(StrEnum):
 
 
 class Reachability(StrEnum):
-    """A member's reachability from its peers, as opposed to its reachability from the monitor.
+    """A member's reachability within the cluster.
 
-    UNREACHABLE means that the member does not respond to its peers. If no server reports peer data, it means that the
-    member does not respond to the monitor.
+    Reachability is normally evaluated from the peers' point of view. If no server reports on its peers, the monitor's
+    own connection to the member is used instead.
 
-    PARTITIONED means that the member's process is known to be running but has no network contact with its peers.
+    UNREACHABLE means that the member does not respond. PARTITIONED means that the member's process is known to be
+    running but has no network contact with its peers.
     """
 
     REACHABLE = "reachable"
@@ -97,10 +98,11 @@ class Reason(Struct, frozen=True, gc=False):
 
 
 class Silence(Struct, frozen=True, gc=False):
-    """Details about a member's server that is not responding to the monitor.
+    """Details of a server's failure to report its member's status to the monitor.
 
     Attributes:
-        gone_ns: An upper bound on the time of the failure. If the member is down, it went down no later than this.
+        gone_ns: The latest time at which the failure can have started. The member itself is not necessarily down, but
+            if it is, it went down no later than this.
         is_refused: Whether the server refuses connections.
         error: The error returned instead of the member's status, or "" if there is no response.
     """
@@ -124,8 +126,8 @@ class MemberHealth(Struct, frozen=True, gc=False):
         label: A short problem description such as `Probably stopped` or `Slow disk`, or "".
         is_begin_seen: False if the member was never seen participating, so it may have been lost long before
             `since_ns`.
-        is_stopped: Whether the process is known to have exited. False if a more specific cause of the failure was
-            found.
+        is_stopped: Whether the problem described by `label` is a confirmed process exit. False if `label` names a more
+            specific cause, even if the process has exited.
         silence: Failure details, set if the member does not respond to the monitor and no peer reports are available.
             The member itself may still be working.
         other_role: The raw state reported by the server if it is not a known `Role`, otherwise "".
@@ -142,10 +144,10 @@ class MemberHealth(Struct, frozen=True, gc=False):
     silence: Silence | None = None
     other_role: str = ""
     absent_ns: EpochNs = 0
-    """Time at which the member was last confirmed to be missing.
+    """Time at which the member's absence was last confirmed, or 0 if not applicable.
 
-    Any report from another member counts as confirmation, even if it does not mention this member. The value is 0
-    unless the member's state is inferred from its failure to report.
+    Only applies to a member that is considered unreachable because it fails to report. Every report that arrives from
+    another member in the meantime confirms the absence, even if it does not mention this member.
     """
 
     @property
@@ -168,7 +170,11 @@ class MemberHealth(Struct, frozen=True, gc=False):
 
     @property
     def lost_text(self) -> str:
-        """The label for an unreachable or partitioned member, such as `Down` or its self-reported state."""
+        """The label for an unreachable or partitioned member, such as `Down`, `Not responding` or `Partitioned`.
+
+        If the member still responds to the monitor and reports a state that is not a known role, that state is the
+        label.
+        """
         if self.is_stopped:
             return self.label or "Down"
         return "Not responding" if self.silence else self.other_role or self.reachability.value.capitalize()
@@ -189,11 +195,12 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
             problem. None means now.
         until_ns: The end of the problem, if it was already over when it was detected.
         is_probable: Whether the diagnosis is uncertain, because another cause could produce the same symptoms.
-        detail: A short description of the measurement.
-        value: The numeric value in `detail`.
+        detail: A short description of what the rule measured, such as `p99 WAL fsync up to 480 ms`.
+        value: The measurement in `detail` as a number. The unit depends on the rule.
         severity: The alert severity, or None to derive it from `level`.
-        lingers_ns: How long the rule keeps firing after the problem ends. Prefer `Rule.lingers_ns` unless this varies
-            by finding.
+        lingers_ns: How long the rule keeps firing after the problem ends, for example until the next measurement
+            arrives. This delay is excluded from the problem's duration. Prefer `Rule.lingers_ns` unless this varies by
+            finding.
         clues: The evidence to store in the incident. Defaults to `text` and `evidence`.
         cause: The rule name.
         headline: A one-line summary of the problem and the affected members.

@@ -23,7 +23,8 @@ Anything shorter is within the timing uncertainty of the status reports.
 STABLE_NS: Final = 30 * NS
 """Time that must pass without a problem before an incident is closed.
 
-The delay is needed because a gateway may take this long to report a restart.
+A gateway can take this long to report a restart. The incident has to stay open to include that report, because a closed
+incident never changes.
 """
 _SERIOUS_NS: Final = 8 * NS  # in our tests, elections on the Go server took up to 7.5 s
 MAX_SPANS: Final = 200
@@ -67,16 +68,17 @@ class Outage(Struct, frozen=True, gc=False):
         began_ns: The earliest and latest possible start, in nanoseconds since the epoch.
         lasted_until_ns: The earliest possible end.
         ended_ns: The latest possible end, or None while the outage is ongoing.
-        is_leaderless: True if there was no leader, False if there was a leader that committed nothing.
+        is_leaderless: True if there was no leader at some point, False if there was a leader that committed nothing.
         certainty: The confidence that the whole cluster was affected.
         is_begin_seen: False if the outage may have started before `began_ns`, during a monitoring gap.
-        had_leader: Whether there was a leader for several seconds of the outage, even if it ended with an election.
+        had_leader: Whether there was a leader for several seconds of the outage. If that leader was lost later in the
+            outage, `is_leaderless` is true as well.
         is_refused: Whether writes were refused due to an alarm. Refused writes are still committed to the log, but not
             applied.
         is_unapplied: Whether the leader had a large backlog of committed but unapplied entries.
         may_be_over: True if the end has not been observed, but current reports no longer show that writes are stopped.
-        earlier_ns: The time trimmed from the start of `began_ns` to avoid overlapping the previous outage. It still
-            counts towards `longest_ns`.
+        earlier_ns: The amount by which the earliest possible start was moved later, to avoid overlapping the previous
+            outage. It still counts towards the maximum duration.
         observed: For an unconfirmed outage, the voters that reported throughout and wrote nothing.
         unobserved: For an unconfirmed outage, the remaining voters.
         was_busy_before: Whether clients were writing right up to the outage. If so, the outage is measured from the
@@ -126,8 +128,9 @@ class Outage(Struct, frozen=True, gc=False):
     def is_harmful(self) -> bool:
         """Whether to report this period as an outage rather than as a possible pause.
 
-        True if the period is ongoing or lasted at least 0.1 s. If unobserved members might have kept writing, the
-        period only counts once it has lasted 8 s.
+        Normally, the period must be ongoing or be known to have lasted at least 0.1 s. The test is stricter if the
+        unobserved members could have formed a quorum and kept writing. The period must then have lasted at least 8 s,
+        whether or not it is ongoing.
         """
         if self.certainty is Certainty.LOCAL:
             return self.shortest_ns >= _SERIOUS_NS
@@ -190,8 +193,8 @@ class Outage(Struct, frozen=True, gc=False):
         """Sort key for finding the worst outage with `max`.
 
         Outages known to have lasted a noticeable time (`NOTICEABLE_S`) rank highest, so that a possible pause never
-        hides a definite outage. Ties are broken by maximum duration, to avoid understating the worst case. If the
-        maximum is unknown, the minimum is used.
+        hides a definite outage. Within that group, and among the rest, outages rank by maximum duration, to avoid
+        understating the worst case. If the maximum is unknown, the minimum is used.
         """
         return self.shortest_ns >= NOTICEABLE_S * NS, self.longest_ns or self.shortest_ns
 
@@ -227,9 +230,13 @@ class Outage(Struct, frozen=True, gc=False):
         }
 
     def after(self, earlier: Sequence["Outage"]) -> Self:
-        """Return this outage with its start clipped so that it does not overlap the last outage in `earlier`.
+        """Return this outage with its start clipped so that it does not overlap the previous outage.
 
-        The clipped time still counts towards the outage's maximum duration.
+        The start is only known as a range, which can reach back into the previous outage. Clipping that range does not
+        reduce the outage's maximum duration.
+
+        Args:
+            earlier: The preceding outages, oldest first. Only the last is used.
         """
         ended_ns = (earlier[-1].ended_ns or 0) if earlier else 0
         earliest_ns, latest_ns = self.began_ns
@@ -241,9 +248,9 @@ class Outage(Struct, frozen=True, gc=False):
         """Return a suffix such as ` (longest of 3 interruptions)`, or "" for a single interruption.
 
         Args:
-            outages: All outages, including this one, which must be the worst. If any has an unknown duration, the
-                suffix says "one of" instead of "longest of".
-            unlisted_count: The number of additional outages that are missing from `outages`.
+            outages: The outages to count. This outage must be the worst of them. If any has no known maximum duration,
+                the suffix says "one of" instead of "longest of".
+            unlisted_count: The number of additional outages that an old recording counted but did not store.
         """
         count = count_interruptions(outages) + unlisted_count
         if count <= 1:
@@ -291,7 +298,7 @@ class Votes(Struct, frozen=True, gc=False):
     """Voter counts and quorum size of a cluster.
 
     Attributes:
-        left: The number of voters that were not lost.
+        left: The number of voters that were neither unreachable nor partitioned.
         voters: The number of voting members.
         quorum: The number of votes that a leader needs.
     """
@@ -317,8 +324,8 @@ class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
         kind: A `*_CLUE` constant or the rule name, with a `:suffix` if the rule produces several kinds.
         node: The member, or "" for the cluster.
         at_ns: The time the clue became true. If a rule leaves it at 0, the finding's time is used.
-        text: A description in the present tense. Its first sentence serves as a summary. Empty if the clue is only a
-            marker.
+        text: A description in the present tense. Its first sentence serves as a summary. Empty if the clue only records
+            that something happened, such as a failed write.
         message: The supporting raw message, or None if the clue is inferred from missing messages.
         value: The priority. A clue of the same kind and member with a higher value replaces this one.
         mark: A short past-tense label for a timeline marker, or "" for no marker.
@@ -370,14 +377,19 @@ class FindingSpan(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, 
     """Latest time at which the problem is known to have existed. Never earlier than `since_ns`."""
     found_ns: EpochNs
     last_ns: EpochNs
-    """Times at which the rule first (`found_ns`) and last fired."""
+    """Time at which the rule last fired. `found_ns` is the time at which it first fired."""
     held_s: Annotated[float, Meta(ge=0, le=1e10)] = 0
-    """Total time for which the rule was observed firing.
+    """Total number of seconds for which the rule was observed firing.
 
-    The time added per evaluation is capped, so a period in which the monitor was suspended adds very little.
+    Each evaluation adds the time since the previous one, up to a limit. A period in which the monitor was suspended
+    therefore adds very little.
     """
     lingers_ns: DurationNs = 0
-    """Time for which the rule keeps firing after the problem ends."""
+    """Delay between the end of the problem and the time the rule stops firing.
+
+    For example, a rule can keep firing until the next measurement arrives. The delay is excluded from the fault's
+    duration.
+    """
 
     is_open: bool = True
     """True until a report shows that the problem has ended. A closed span never changes."""
@@ -448,9 +460,10 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
 
     @property
     def is_length_unknown(self) -> bool:
-        """Whether the duration is unknown, because the monitor missed the start and only detected the fault later.
+        """Whether the duration is unknown, because the start was missed and the fault was over when detected.
 
-        The fault may have been shorter or longer than the interval from `since_ns` to `until_ns`.
+        The actual start could be before or after `since_ns`, so the interval from `since_ns` to `until_ns` is neither a
+        minimum nor a maximum.
         """
         return self.is_past and not self.is_begin_seen
 
@@ -505,9 +518,9 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     """
 
     subject: str
-    """Name that distinguishes this incident from other open incidents.
+    """Name that distinguishes this incident from other open incidents, such as `health`.
 
-    It is the topic under which the incident's findings are grouped, with `+` appended until the name is unique.
+    An incident is named after its `topic`. If that name is taken, `+` is appended until it is unique, as in `health+`.
     """
     opened_ns: EpochNs
     is_closed: bool = False
@@ -524,9 +537,10 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     """Number of outages missing from `outages`. Version 0.2.0 only recorded the longest outage."""
     clues: tuple[Clue, ...] = ()
     new_leader: str | None = None
-    """The most recent leader, or None if it is unknown or the same as before the incident.
+    """The leader after a leader change during the incident, or None if no change is known.
 
-    Only set for unplanned incidents in which a member had a fault.
+    After several changes, this is the latest leader, or None if leadership returned to the original one. Only set for
+    unplanned incidents in which a member had a fault.
     """
     votes: Votes | None = None
     """Voter counts at the point when the fewest voters were available, or None if unknown."""
@@ -549,12 +563,16 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def key(self) -> tuple[str, int]:
-        """The incident's name and opening time, which together identify it in all its events."""
+        """The (subject, opening time) pair that identifies the incident in all its events."""
         return self.subject, self.opened_ns
 
     @property
     def topic(self) -> str:
-        """The category under which the incident's findings are grouped: general health or a long-running condition."""
+        """The category under which findings are grouped into this incident.
+
+        Most findings share the topic `health`. Independent, long-running conditions have their own topics, such as
+        `space` for running out of storage.
+        """
         return self.subject.rstrip("+")
 
     @property
@@ -582,7 +600,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def node(self) -> str:
-        """The first affected member, or "" if all faults are cluster-wide."""
+        """The name of the member whose fault started first, or "" if all faults are cluster-wide."""
         return next((fault.node for fault in self.faults if fault.node), "")
 
     def alike(self, fault: Fault) -> list[Fault]:
@@ -605,7 +623,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def upheld_spans(self) -> tuple[FindingSpan, ...]:
         """The periods in which the incident's rules fired, excluding false alarms.
 
-        A false alarm is a quorum loss detected during a presumed outage that no later evidence supported.
+        If fewer than a quorum of voters respond, the monitor presumes an outage. That outage is withdrawn if no later
+        evidence supports it. The quorum loss reported during it is then a false alarm.
         """
         if not self.withdrawn_outages:
             return self.spans
@@ -643,9 +662,11 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def back_ns(self) -> EpochNs | None:
-        """The apparent recovery time of an incident that is still open, in epoch nanoseconds.
+        """The provisional recovery time, in epoch nanoseconds.
 
-        None while any fault or outage is ongoing, and once the incident is closed (see `until_ns`).
+        An incident stays open for a while (`STABLE_NS`) after its last fault or outage ends. During that wait, this is
+        the time at which the last one ended. It is None while any problem is ongoing, and once the incident is closed
+        (see `until_ns`).
         """
         return None if self.is_closed else self.over_ns
 
@@ -676,17 +697,20 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def outage_count(self) -> int:
-        """The total number of outages."""
+        """The number of outages to report, including those that an old recording counted but did not store.
+
+        An outage that may only have been a brief pause is not counted, unless all stored outages are of that kind.
+        """
         return count_interruptions(self.outages) + self.unlisted_outages
 
     def lasted_until_ns(self, found_ns: EpochNs) -> EpochNs:
-        """Return the latest time at which the incident is known to have been active, no earlier than `since_ns`.
+        """Return the latest time at which the incident is known to have been active, no earlier than its start.
 
-        Times are in nanoseconds since the epoch.
+        If all problems are over, this is the end of the last one. Otherwise it is based on `found_ns`. Some rules keep
+        firing for a while after a problem ends, so that delay is subtracted. Times are in nanoseconds since the epoch.
 
         Args:
-            found_ns: The time the incident's rules last fired. Only used while a problem is ongoing.
-                A rule may keep firing for a while after the problem ends, so that delay is subtracted.
+            found_ns: The time the incident's rules last fired.
         """
         lingers_ns = min((span.lingers_ns for span in self.spans if span.is_lasting), default=0)
         return max(self.since_ns, self.over_ns or found_ns - lingers_ns)
@@ -734,10 +758,11 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def writes_text(self) -> str:
-        """A user-facing message describing the incident's impact on writes.
+        """A user-facing note on the incident's impact on writes.
 
-        Examples are `Writes were slow.` and `Writes continued.` Recorded outages are not described. The message
-        is "" if there is nothing to add to them.
+        Examples are `Writes were slow.` and `Writes continued.` The incident's own outages are described separately, so
+        the note leaves them out. It is "" if there is no other impact to report and writes are not known to have
+        continued throughout.
         """
         if self.saw_outage and not self.outages:
             return "Writes were stopped for part of the time."
@@ -754,11 +779,18 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return as_sentence(self.text(), *self.names)
 
     def summary(self, _event_type: str) -> str:
-        """Summarize the incident in one line, including fault durations if it is closed."""
+        """Return the one-line summary for an event about this incident, whatever the event's type.
+
+        The result is the same as `text`, except that a closed incident also gives the durations of its faults.
+        """
         return self._format_summary(self.title.timed) if self.is_closed else self.text()
 
     def text(self) -> str:
-        """Summarize the faults, any failover and the outage duration, most severe part first."""
+        """Summarize the faults, any failover and the outage duration in one line.
+
+        An example is `n1 is down; n2 took over; writes were stopped for 0.9 to 2.1 s`. The outage comes first instead
+        if it is the incident's most severe effect.
+        """
         return self._format_summary(self.title.present if self.over_ns is None else self.title.past)
 
     def _format_summary(self, title: str) -> str:
@@ -774,10 +806,13 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def worst_outage(self) -> str:
-        """A phrase such as `writes are stopped` if an outage is the incident's most severe effect, otherwise "".
+        """The outage phrase that opens the incident's summary, such as `writes are stopped`, or "".
 
-        A risk of data loss is more severe than any outage. A possible pause does not count, and an outage that has
-        ended must be known to have lasted a noticeable time (`NOTICEABLE_S`).
+        An outage only opens the summary if it is the incident's most severe effect. A risk of data loss is more severe
+        than any outage, and a possible pause does not count.
+
+        An outage that has ended must be known to have lasted a noticeable time (`NOTICEABLE_S`). An ongoing outage must
+        affect the whole cluster, in a critical incident whose title does not already say that the cluster cannot write.
         """
         outage = self.outage
         is_about_data = any(fault.cause in _DATA_CAUSES for fault in self.faults)
@@ -804,8 +839,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
         Returns:
             A (title, outage) pair. After a completed failover to an unaffected member, the title gets a suffix such as
-            `; n2 took over`. The second clause describes the longest outage. It is "" if there was no outage, if an
-            outage is ongoing, or if only some of the faults have ended.
+            `; n2 took over`. The second clause describes the worst outage: `writes were stopped for 0.9 to 2.1 s`. It
+            is "" if there was no outage, if an outage is ongoing, or if only some of the faults have ended.
         """
         ongoing_count = sum(fault.until_ns is None for fault in self.faults)
         if 0 < ongoing_count < len(self.faults):

@@ -38,8 +38,9 @@ def assign_slots(slots: Mapping[str, int], names: Collection[str]) -> dict[str, 
     A slot is a number that selects a colour and line style.
 
     Args:
-        slots: The existing assignments, which never change.
-        names: The nodes that are shown together, in assignment order. New nodes get a distinct colour if possible.
+        slots: The slots assigned so far, by member name. A member always keeps its slot.
+        names: The members that are shown together, in assignment order. If possible, a new member gets a colour that
+            none of the others has.
     """
     result = dict(slots)
     for name in names:
@@ -55,13 +56,15 @@ def assign_slots(slots: Mapping[str, int], names: Collection[str]) -> dict[str, 
 
 
 def member_colours(slots: Mapping[str, int], other_names: Iterable[str] = ()) -> dict[str, MemberColour]:
-    """Return each node's colour and line style.
+    """Return each member's colour and line style, by name.
 
-    The first three palette slots are solid, the next three dashed, and the next three dotted. The pattern then repeats.
+    Both are selected by a number, the member's slot. The first three slots have solid lines, the next three dashed, and
+    the next three dotted. The pattern then repeats.
 
     Args:
-        slots: Each node's position in the palette, by name. Usually `ClusterState.all_colour_slots`.
-        other_names: Nodes that may have no slot, such as long-removed members. They get unused slots in order.
+        slots: Each member's slot, by name. Usually `ClusterState.all_colour_slots`.
+        other_names: Further members to include, such as long-removed members. Any that are missing from `slots` get
+            unused slots in order.
     """
     return {name: _slot_colour(slot) for name, slot in assign_slots(slots, list(other_names)).items()}
 

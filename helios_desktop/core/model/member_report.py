@@ -34,8 +34,8 @@ KEPT_MEASUREMENTS: Final = 16
 KEPT_COUNTS: Final = 15
 """Number of `RequestCounts` samples to keep per peer.
 
-A peer's median latency covers its last 100 requests, so it needs 50 responses to reflect a change. With a 250 ms
-heartbeat, these responses take 12.5 s. One sample arrives per second, so 15 samples cover them.
+The samples must span the time that a peer's median latency takes to reflect a change. The median covers the last 100
+requests, so it needs 50 new responses, or 12.5 s with a 250 ms heartbeat. One sample arrives per second.
 """
 RESERVED_FILES: Final = 150
 """Number of file descriptors that etcd reserves for storage and peers, so that clients cannot exhaust its limit."""
@@ -44,7 +44,10 @@ _TREND_PERIOD_NS: Final = 60 * NS
 _FINE_TREND_NS: Final = 180 * NS
 _FINE_TREND_PERIOD_NS: Final = 5 * NS
 RESTART_TOLERANCE_NS: Final = 1_500_000_000
-"""Minimum uptime decrease that indicates a restart. Uptimes are rounded to seconds, so smaller drops are noise."""
+"""Margin of error when comparing a member's uptimes or start times to detect a restart.
+
+Uptimes are rounded to seconds, so a decrease within this margin is noise.
+"""
 
 
 class Role(StrEnum):
@@ -92,7 +95,8 @@ class Capabilities(Struct, frozen=True, gc=False):
     """A server's features and quirks. Other code checks these instead of the source type.
 
     Attributes:
-        server: The noun used in messages: "member", or "server" for a gateway, recorder or demo server.
+        server: The noun for this server in user-facing text: "member", or "server" for a gateway, recorder or demo
+            server.
         is_own_process: Whether the server and the member are the same process, and so stop together.
         lists_servers: Whether the member list includes server addresses, so that one address suffices for discovery.
         detects_freeze: Whether a hung process can be told apart from a network problem. If so, a hang is reported as
@@ -141,10 +145,10 @@ class Capabilities(Struct, frozen=True, gc=False):
     tool: ToolAccess | None = None
 
     def role_text(self, role: Role) -> str:
-        """Return a role's display name in lower case.
+        """Return a role's display name in lower case, such as "follower".
 
-        A candidate is shown as "leaderless" if the server does not reveal whether the member is standing for election
-        or just voting.
+        Some servers report every voter without a leader as a candidate, even if it is not standing for election. For
+        these servers, the candidate role is shown as "leaderless".
         """
         return "leaderless" if role is Role.CANDIDATE and not self.reports_candidates else role.value
 
@@ -224,9 +228,10 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
 
     @property
     def has_log_restarted(self) -> bool:
-        """Whether the log ends before the commit index, as it does after a snapshot on the Helios Go server.
+        """Whether the log's numbering has restarted, detected by a last log index below the commit index.
 
-        The last log index and the match indices then count from 1 again, and cannot be compared with the commit index.
+        After a snapshot, the Helios Go server counts the last log index and the match indices from 1 again, but keeps
+        its commit index. These indices then cannot be compared with the commit index.
         """
         return self.log_end is not None and self.commit_index is not None and self.log_end < self.commit_index
 
@@ -266,9 +271,11 @@ class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
 
     Attributes:
         contact_ns: A lower bound on the arrival time of the last message, or None if no message is known.
-        quiet_ns: The start of the peer's current silence, or None if unknown.
+        quiet_ns: The time since which the member has not heard from the peer, or None if unknown. Also set for a
+            healthy peer, where it is recent.
         is_failing: Whether the most recent requests to the peer failed.
-        counts: The last `KEPT_COUNTS` consecutive samples, oldest first. Only reported by leaders.
+        counts: The last `KEPT_COUNTS` consecutive samples of the request statistics, oldest first. Only reported by
+            leaders.
         errors: The number of consecutive failed requests.
         refused_ns: The time of the last report that showed the peer refusing a new connection, or None.
     """
@@ -282,7 +289,7 @@ class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
 
     @property
     def is_latency_only(self) -> bool:
-        """Whether the report includes latencies but does not indicate whether the peer is still responding."""
+        """Whether the member reported this peer's latency, but not whether the peer is still responding."""
         return bool(self.counts) and self.quiet_ns is None and not self.is_failing
 
 
@@ -534,7 +541,11 @@ class MemberReport(Struct, frozen=True, gc=False):
     snapshot: Sourced[Snapshot] | None = None
     metrics: Sourced[CustomMetrics] | None = None
     lacking_metrics_ns: Mapping[str, EpochNs] = MappingProxyType({})
-    """Last arrival time of each custom metric that was missing from the latest message, by name."""
+    """Last arrival time of each custom metric that the latest message omitted, by name.
+
+    A partial update only contains some of the metrics. The others keep their earlier values, which arrived at these
+    times.
+    """
     means: dict[str, float] | None = None
     """The mean of each histogram or summary metric (see `Metric.mean`), by name.
 

@@ -27,12 +27,18 @@ from helios_protocol.timestamps import parse_duration
 
 @singledispatch
 def message_summary(body: Body) -> str:
-    """Summarize a message for the timeline. Types without a registered formatter are shown as key-value pairs."""
+    """Return a one-line summary of a message for the timeline, such as `Candidate → Leader, term 5`.
+
+    Message types without a registered formatter are shown as comma-separated `key value` pairs.
+    """
     return ", ".join(f"{key} {value}" for key, value in (body.record() or {}).items())
 
 
 def stats_summary(stats: Stats) -> str:
-    """Format the average, p99 and maximum latency. If p99 is unavailable, the minimum takes its place."""
+    """Format latency statistics like `avg 12 ms, p99 30 ms, max 45 ms`, or as a dash if there are no samples.
+
+    If p99 is unavailable, the minimum takes its place.
+    """
     if not stats.count:
         return UNKNOWN  # without samples, the zeros are not measurements
     p99 = "" if stats.p99_value_ms is None else f", p99 {latency_text(stats.p99_value_ms)}"
@@ -111,7 +117,11 @@ def _peer_change(change: PeerChange) -> str:
 
 @message_summary.register
 def _latency(latency: Latency) -> str:
-    """Summarize latency per RPC type, falling back to per-peer values or `no latency reported`."""
+    """Return a line like `append_entries avg 12 ms, p99 30 ms, max 45 ms`, with one such entry per RPC type.
+
+    If the message has no statistics by RPC type, there is one entry per peer. If it has neither, the line is `no
+    latency reported`.
+    """
     by_name = dict(latency.aggregated or {})
     if not by_name and latency.peers:
         for name in sorted(latency.peers, key=natural_sort_key):
@@ -154,11 +164,11 @@ def _unknown(message: Unknown) -> str:
 
 @message_summary.register
 def _malformed(message: Malformed) -> str:
-    """Return the decoding error followed by the unsanitized raw text."""
+    """Return `<decoding error>: <raw message>`. The raw message is not sanitized for display."""
     return f"{message.reason}: {message.raw}"
 
 
 def _uptime_text(sent: str) -> str:
-    """Format a Go duration for display. Return the input unchanged if it cannot be parsed."""
+    """Format a Go duration such as `3m5.2s` as `3 min 5 s`. Return the input unchanged if it cannot be parsed."""
     duration_ns = parse_duration(sent)
     return sent if duration_ns is None else age_text(duration_ns)

@@ -19,12 +19,12 @@ STATUS_PERIOD_S: Final = 5.0
 """Interval between status messages from a Helios gateway (protocol docs, "Status Update")."""
 STATUS_PERIOD_NS: Final = round(STATUS_PERIOD_S * NS)
 Int64 = Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)]
-"""Signed 64-bit integer. Decoding rejects larger JSON numbers, which cannot be valid timestamps."""
+"""Signed 64-bit integer, mainly used for timestamps. Decoding rejects JSON numbers outside this range as invalid."""
 MAX_SLOWDOWN: Final = 4
 """Maximum factor by which polling may be slowed down. Slower polling would leave gaps in the metric graphs."""
 Slowdown = Annotated[int, Meta(ge=1, le=MAX_SLOWDOWN)]
 MONITOR: Final = ""
-"""Placeholder server name for clock ticks, which the monitor generates itself."""
+"""Placeholder observer name for clock ticks, which come from the monitor itself rather than from a server."""
 
 HELIOS_SOURCE: Final = "helios"
 """Name of the default protocol, assumed for any address or server that does not specify one."""
@@ -47,7 +47,7 @@ class Observation(Struct, frozen=True, gc=False):
     """A raw, timestamped input to the reducer, such as a message received from or sent to a gateway.
 
     Attributes:
-        observer: The name of the session that made the observation: its URL's `?node=` value if present, otherwise
+        observer: The name of the server that the observation belongs to: its URL's `?node=` value if present, otherwise
             host:port. The monitor's own clock ticks use a placeholder name (`MONITOR`).
         epoch: The 1-based connection number, or 0 before the first connection.
         received_ns: The wall-clock time, as `EpochNs`. Never decreases within a recording session.
@@ -149,7 +149,8 @@ class Diagnosis(StrEnum):
         REPLACED: The address worked before, but a different service now responds there.
         WEB_PAGE: A web page was returned instead of an API response.
         UNKNOWN_ISSUER: The server certificate was issued by an untrusted CA.
-        CLIENT_CERTIFICATE_FOR_SERVERS: The certificate does not allow client authentication.
+        CLIENT_CERTIFICATE_FOR_SERVERS: The configured client certificate does not allow client authentication, for
+            example because it was issued for a server.
         REVISION_COMPACTED: The server no longer has the requested revision.
     """
 
@@ -251,7 +252,7 @@ def connection_observation(observer: str, epoch: int, received_ns: EpochNs, chan
     """Create an observation that records a change in the monitor's connection to a server.
 
     Args:
-        observer: The name of the server's session, such as its host:port.
+        observer: The name of the server, such as its host:port.
         epoch: The 1-based connection number, or 0 before the first connection.
         received_ns: The time of the change.
         change: The payload, which is encoded as JSON.
@@ -284,7 +285,9 @@ _decode_clock_change = msgspec.json.Decoder(ClockChange).decode
 
 
 def tick(at_ns: EpochNs, clock_change: ClockChange | None = None) -> Observation:
-    """Create a once-per-second tick observation. Ticks are recorded so that replay reproduces the same timeouts.
+    """Create a tick, the observation that tells the reducer the current time once per second.
+
+    Ticks are recorded so that replay reproduces the same timeouts.
 
     Args:
         at_ns: The current time, after any clock adjustment.

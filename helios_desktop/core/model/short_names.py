@@ -9,7 +9,10 @@ from functools import lru_cache
 from typing import Final
 
 _NUMERIC_END: Final = re.compile(r"\.\d+(:\d+)?$")
-"""Pattern for IP addresses and version numbers, which contain dots but have no domain."""
+"""Pattern for names that end in a dot, a number and an optional port, such as `10.0.0.1:2379`.
+
+The dots in these names belong to an IP address or a version number, so there is no domain to strip.
+"""
 
 
 class ShortNames:
@@ -35,7 +38,10 @@ class ShortNames:
         return f"*{self._suffix}" if self.domain else ""
 
     def of(self, name: str) -> str:
-        """Return the name without the domain. This also works for a former member."""
+        """Return `name` without the common domain, or unchanged if it does not end in that domain.
+
+        The name need not belong to a current member.
+        """
         return name.removesuffix(self._suffix) or name
 
     def shorten(self, text: str) -> str:
@@ -43,10 +49,15 @@ class ShortNames:
         return self._in_text.sub("", text) if self.domain else text
 
     def fit(self, name: str, fits: Callable[[str], bool]) -> str:
-        """Return the short name, truncated with "…" until `fits` accepts it.
+        """Return the name without the common domain, truncated with "…" if it is still too long.
 
-        The prefix that all members share is removed first, so that the distinguishing part stays visible. If that is
-        not enough, the end of the name is truncated too.
+        The prefix that all members share is truncated first, so that the distinguishing part stays visible, as in
+        `…12-214`. If that is not enough, the end of the name is truncated too.
+
+        Args:
+            name: The member's full name.
+            fits: Returns whether a text fits the available space. If nothing fits, up to three characters are returned
+                anyway.
         """
         short = self.of(name)
         if fits(short):

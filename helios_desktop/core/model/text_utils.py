@@ -44,8 +44,8 @@ def plural(count: int, noun: str) -> str:
 
 
 def with_noun(template: str, noun: str) -> str:
-    """Replace the word “member” in a template with `noun`.
+    """Replace the word “member” in a message template with `noun`, such as “node”. “members” then becomes “nodes”.
 
-    Call this before inserting any names, which may themselves contain that word.
+    Call this before inserting any names. Otherwise, a name such as `member-1` would be changed too.
     """
     return re.sub(r"\bmember(?=s?\b)", noun, template)

@@ -15,10 +15,13 @@ from helios_system.compat import elapsed_ns
 
 
 def make_clock(wall_ns: Callable[[], EpochNs] = time.time_ns) -> Callable[[], EpochNs]:
-    """Return a monotonic clock function anchored to the current time of `wall_ns`.
+    """Return a monotonic clock function that gives the time in nanoseconds since the epoch.
 
-    The clock keeps running during system sleep. Later changes to `wall_ns` do not affect it; `Monitor` handles them
-    separately.
+    The clock keeps running during system sleep.
+
+    Args:
+        wall_ns: The system clock, which is read once to set the starting time. Later changes to the system time do not
+            affect the returned clock; `Monitor` handles them separately.
     """
     offset_ns = wall_ns() - elapsed_ns()
     return lambda: offset_ns + elapsed_ns()
@@ -30,11 +33,15 @@ T = TypeVar("T")
 
 
 def shifted(value: T, by_ns: DurationNs) -> T:
-    """Return a copy of `value` with its times adjusted for a clock that was set forward by `by_ns`.
+    """Return a copy of `value` with its times adjusted for a change of the local clock.
 
-    `value` is a cluster state or a part of it. Struct and named tuple fields are adjusted according to their
-    annotations: an `EpochNs` moves with the clock, an `OffsetNs` moves the opposite way, and a `DurationNs` is
+    Struct and named tuple fields are adjusted according to their annotations. A timestamp (`EpochNs`) moves with the
+    clock. Another clock's offset from the local clock (`OffsetNs`) moves the opposite way. A duration (`DurationNs`) is
     unchanged. A time of 0 means "never" and is preserved.
+
+    Args:
+        value: A cluster state or a part of it.
+        by_ns: The amount by which the clock was set forward, or a negative amount if it was set back.
     """
     return _shifted(value, by_ns, None)  # type: ignore[no-any-return]
 
@@ -75,7 +82,10 @@ def _field_kinds(record_type: type) -> Mapping[str, TimeKind | None]:
 
 
 def _kind_in(annotation: object) -> TimeKind | None:
-    """Find the `TimeKind` in a possibly nested annotation, such as `Sourced[EpochNs] | None`."""
+    """Return the kind of time (instant, duration or offset) that a type annotation declares, or None.
+
+    Nested annotations, such as `Sourced[EpochNs] | None`, are searched too.
+    """
     if isinstance(annotation, TimeKind):
         return annotation
     for argument in get_args(annotation):

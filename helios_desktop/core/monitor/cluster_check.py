@@ -34,11 +34,11 @@ class ClusterCheck:
     Args:
         config: The cluster to test.
         on_change: Called after each new result.
-        new_addresses: Addresses that the user has just entered. These may be mistyped, so a failure is not assumed to
-            be an outage.
+        new_addresses: Addresses that the user has just entered. An unreachable server is normally assumed to be down,
+            and the test can still pass. An unreachable new address fails the test, because it might be mistyped.
 
     Attributes:
-        results: The results of the steps that were not skipped, by server.
+        results: The result of each test step (such as logging in), by server. Skipped steps are omitted.
         state: The cluster's state, collected by monitoring it briefly once the test has passed. None before that, or if
             the test failed.
     """
@@ -88,15 +88,18 @@ class ClusterCheck:
 
     @property
     def should_monitor(self) -> bool:
-        """Whether the results justify monitoring the cluster.
+        """Whether monitoring is worth starting, even if the test did not pass.
 
-        True if at least one server works, or if every failure could be resolved by retrying rather than by the user.
-        False if there are no results yet.
+        True if at least one server works, or if every failure might clear on a retry, without action by the user. False
+        if there are no results yet.
         """
         return bool(self.working) or (bool(self.failures) and all(map(_may_recover, self.failures.values())))
 
     def add(self, address: Address, result: CheckResult) -> None:
-        """Add the result of a step, unless it was skipped."""
+        """Record the result of one test step for the server at `address`, and call `on_change`.
+
+        Ignore skipped steps.
+        """
         if result.outcome is not Outcome.SKIPPED:
             self.results[address].append(result)
             self._on_change()

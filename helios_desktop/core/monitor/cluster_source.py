@@ -15,7 +15,7 @@ class ClusterSource(Protocol):
     """Read-only view of a cluster's data.
 
     `state` is replaced on each change, so it can be compared by identity. The event log and time series grow in place,
-    and are replaced when a monitor starts a new recording run.
+    but can be replaced when a monitor starts a new recording run, for example from a gateway's state snapshot.
     """
 
     @property
@@ -28,7 +28,7 @@ class ClusterSource(Protocol):
 
     @property
     def log(self) -> EventLog:
-        """The most recent events, numbered as in the journal."""
+        """The in-memory log of the most recent events. Each event has the same sequence number as in the journal."""
 
     @property
     def series(self) -> SeriesStore:

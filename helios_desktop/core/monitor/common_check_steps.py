@@ -1,4 +1,7 @@
-"""Connection check steps shared by all sources: address, TLS, and checks that use a real session."""
+"""Connection check steps for all server types.
+
+The address and TLS steps open their own short-lived connections. The other steps share a `ProbeSession`.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -47,7 +50,7 @@ from helios_system.tasks import in_background
 METRICS_TIMEOUT_S: Final = 6.0
 """Maximum time to wait for a member's first metrics.
 
-This allows for the two-second polling interval, and for trying several ports.
+The session polls every two seconds, and might have to try several ports to find the one that serves the metrics.
 """
 STEP_TIMEOUT_S: Final = 60.0
 """Fallback time limit for the login and WebSocket steps.
@@ -66,9 +69,9 @@ async def prepare_steps(
     """Prepare the connection check steps for one server. Leaving the context closes their connections.
 
     Args:
-        endpoint: The server. If it has a login, its token is ignored, so that the password is tested.
+        endpoint: The server. If it has both a password login and a token, only the password is tested.
         now_ns: Returns the current time.
-        watch_s: How long to count messages; 0 skips that step.
+        watch_s: Duration of the step that counts a gateway's messages by type, or 0 to skip that step.
         status_s: How long to wait for the first status.
 
     Yields:
@@ -100,10 +103,11 @@ async def prepare_steps(
 
 
 async def try_address(address: Address) -> StepConclusion:
-    """Check that the address is supported and reachable by opening and closing a connection.
+    """Check that the address is reachable by opening and closing a connection.
 
     Returns:
-        A failure on a network error, or after `CONNECT_TIMEOUT_S`. The step is skipped if there is a proxy.
+        The step's result. An unsupported address, a network error or a timeout (`CONNECT_TIMEOUT_S`) fails the step.
+        The step is skipped if a proxy is used, because the proxy resolves the host name.
     """
     if failure := SOURCES[address.source].why_unsupported(address):
         return _failed(failure, address)
@@ -195,7 +199,9 @@ async def try_client_certificate(endpoint: Endpoint, now_ns: EpochNs) -> StepCon
 
 
 class ProbeSession:
-    """A real session used to probe one server. Runs from `start` until `exit_stack` is closed.
+    """Wrapper that runs an ordinary monitoring session to one server, for the check steps to inspect.
+
+    The session runs from `start` until `exit_stack` is closed.
 
     Args:
         endpoint: The server.
@@ -275,7 +281,7 @@ class GatewayChecks:
     Args:
         session: A session that has not been started.
         status_s: How long to wait for the first status.
-        watch_s: How long to count messages; 0 skips that step.
+        watch_s: Duration of the step that counts the gateway's messages by type, or 0 to skip that step.
     """
 
     def __init__(self, session: ProbeSession, status_s: float, watch_s: float) -> None:
@@ -355,7 +361,9 @@ class GatewayChecks:
         return ok("Documented API; all message types are pushed.")
 
     async def try_clock(self) -> StepConclusion:
-        """Wait up to `PONG_TIMEOUT_S` for the first reply to a ping. Call it after `try_socket`.
+        """Check the skew between the gateway's clock and the local clock. Call this after `try_socket`.
+
+        The result includes the round-trip time, so this waits up to `PONG_TIMEOUT_S` for the first reply to a ping.
 
         Returns:
             A result stating the clock skew. It is a warning if the skew is unknown or above `MAX_CLOCK_SKEW_MS`.

@@ -42,12 +42,12 @@ async def check(
     Args:
         config: The cluster, with its credentials and TLS settings.
         address: The server to test.
-        now_ns: A monotonic clock.
-        watch_s: How long to count messages after the first status; 0 skips that step.
+        now_ns: Returns the current time since the epoch. Must be monotonic, because it also times the steps.
+        watch_s: How long to count a gateway's messages by type after its first status, or 0 to skip that step.
         status_within_s: How long to wait for the first status.
 
     Yields:
-        One result per step, as soon as it is known. If the stored secret is not approved for this
+        One result per step, as soon as it is known. If the user has not approved sending the stored secret to this
         server, a single failure is yielded instead.
     """
     # aiohttp takes 0.2 s to import, so it is imported after the dialog has been painted.

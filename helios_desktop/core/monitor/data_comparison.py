@@ -15,10 +15,10 @@ from helios_desktop.core.sources.source import ComparingSession, DataPosition
 from helios_protocol.sorting import sorted_names
 
 MAX_COMPARISONS: Final = 4
-"""Maximum number of comparison rounds.
+"""Maximum number of rounds when comparing the members' data hashes.
 
-Confirming a difference takes two rounds, and a round must be repeated if a compaction invalidates it. The limit is low
-because each round makes every member read its whole database.
+A difference is confirmed only if two rounds agree on it. A round is also repeated if a compaction made the hashes cover
+different revision ranges. The limit is low because each round makes every member read its whole database.
 """
 
 
@@ -84,7 +84,7 @@ async def compare_data(
 
     Args:
         sessions: The session of each member, by member name.
-        get_state: Returns the state with everything that the sessions have observed so far.
+        get_state: Returns the cluster state. The hashes are read from it, so it must include all observations so far.
 
     Returns:
         The last of up to `MAX_COMPARISONS` comparisons. A failed request does not raise: its member is listed in

@@ -1,7 +1,10 @@
 """Feeds that supply a monitor with observations, either from its own sessions or relayed by a gateway.
 
-A monitor starts with direct connections. It switches to relayed observations when the gateway sends a checkpoint (see
-`relay.py`). It switches back when the gateway sends an ordinary single-node message.
+A gateway can run a monitor of its own and relay that monitor's observations (see `relay.py`). It first sends a
+checkpoint, which is a snapshot of its cluster state.
+
+A monitor starts with a `DirectFeed`, and switches to a `RelayedFeed` when a checkpoint arrives. It switches back when
+the gateway sends an ordinary single-node message.
 """
 
 import asyncio
@@ -32,9 +35,16 @@ from helios_desktop.core.monitor.clock import Clock, shifted
 from helios_protocol.timestamps import NS, EpochNs
 
 MAX_BATCH: Final = 64
-"""Maximum number of frames per batch. Batching helps the GUI keep up with 5,000 frames per second."""
+"""Maximum number of WebSocket frames to queue before applying them to the monitor as one batch.
+
+Batching helps the GUI keep up with 5,000 frames per second.
+"""
 CLOCK_JUMP_NS: Final = 2 * NS
-"""Minimum clock correction that produces an event and starts a new run in the journal."""
+"""Minimum change of the system time that counts as a clock jump.
+
+A jump produces an event and starts a new recording run. A relayed feed uses the same threshold to decide when to adjust
+the monitor's clock to the gateway's.
+"""
 _CLOCK_NOISE_NS: Final = NS // 10
 
 _log = logging.getLogger(__name__)
@@ -70,22 +80,26 @@ class FeedOwner(Protocol):
         """
 
     def replace_projection(self, state: ClusterState, series: SeriesStore, ended_ns: EpochNs) -> None:
-        """Replace the state and start a new run in the journal.
+        """Replace the state and time series, clear the event log and start a new recording run.
 
         Args:
-            state: The new state.
+            state: The new state. It can use a different clock than the old state, for example after a clock jump.
             series: The new time series.
-            ended_ns: The end time of the previous run, according to that run's clock.
+            ended_ns: The end time of the previous run, according to the old state's clock.
         """
 
     def continue_from(self, state: ClusterState, series: SeriesStore) -> None:
-        """Start a new run with the state and series from a relaying gateway's checkpoint."""
+        """Start a new recording run with the state and series from a relaying gateway's checkpoint.
+
+        If backfill is enabled, this also marks the time before the checkpoint as a gap in the journal, which
+        `fetch_missing_history` fills later.
+        """
 
     def fetch_missing_history(self) -> None:
         """Start a background download of the history that precedes the relaying gateway's last checkpoint.
 
-        This does nothing until the recording run that starts at that checkpoint has been written to the journal, so
-        keep calling it. At most one download is started per run.
+        Each checkpoint starts a recording run. This does nothing until that run has been written to the journal, so
+        call it after each batch of relayed observations. At most one download is started per run.
         """
 
 
@@ -117,9 +131,10 @@ class DirectFeed:
             asyncio.get_running_loop().call_soon(self._flush_at_end_of_turn)
 
     def on_relayed(self, message: Checkpoint | Sequence[Observation]) -> None:
-        """Switch the monitor from direct to relayed observations if the gateway's message is a checkpoint.
+        """Handle a message from a relaying gateway, switching the monitor to a `RelayedFeed` if it is a checkpoint.
 
-        Relayed observations are ignored, because they can only be applied on top of the state in a checkpoint.
+        Relayed observations can only be applied on top of a checkpoint's state. Any that arrive before the checkpoint
+        are therefore ignored.
         """
         if isinstance(message, Checkpoint):
             self._flush()
@@ -168,8 +183,9 @@ class DirectFeed:
 class RelayedFeed:
     """Feed that applies the observations and clock ticks relayed by a gateway, using the gateway's clock.
 
-    Pass relayed messages to `on_relayed`, and local observations to `on_observation`. A relayed checkpoint replaces
-    the monitor's state, and the monitor then continues with a new `RelayedFeed`.
+    Pass relayed messages to `on_relayed`. Pass local observations, such as the loss of the gateway connection, to
+    `on_observation`. A relayed checkpoint replaces the monitor's state, and the monitor then continues with a new
+    `RelayedFeed`.
 
     Args:
         owner: The monitor to update.
@@ -188,7 +204,7 @@ class RelayedFeed:
 
         - A tick is passed on to the monitor.
         - A lost gateway connection sets `is_cut_off` and marks every member's connection as lost too.
-        - A plain WebSocket message means that relaying has stopped, so direct monitoring resumes with an empty state.
+        - A single-node message means that relaying has stopped, so direct monitoring resumes with an empty state.
         """
         owner = self._owner
         if observation.kind is Kind.TICK:
@@ -215,9 +231,9 @@ class RelayedFeed:
     def on_relayed(self, message: Checkpoint | Sequence[Observation]) -> None:
         """Apply relayed observations, or replace the monitor's state with a relayed checkpoint.
 
-        After a lost connection, observations are ignored until a new checkpoint arrives. A checkpoint alone does not
-        confirm recovery, because a stuck gateway still sends its stale state. The checkpoint is therefore only applied
-        once an observation follows it.
+        After a lost connection, observations are ignored until a new checkpoint arrives. That checkpoint is held back
+        until an observation follows it and confirms recovery, because even a stuck gateway sends a checkpoint of its
+        stale state. At other times, a checkpoint is applied immediately.
         """
         owner = self._owner
         if isinstance(message, Checkpoint) and self.is_cut_off:

@@ -37,7 +37,10 @@ OUTAGE_CAUSES: Final = frozenset(
 _WRONG_ADDRESS_CAUSES: Final = frozenset(
     {Cause.UNKNOWN_HOST, Cause.NOT_FOUND, Cause.NOT_HELIOS, Cause.INTERCEPTED, Cause.PROXY}
 )
-"""Failure causes that suggest a mistyped address, but also occur with a correct address during a deployment."""
+"""Failure causes that suggest a mistyped address.
+
+They also occur with a correct address during a deployment, so they count as an outage if the cluster is already known.
+"""
 
 
 class FailureKind(IntEnum):
@@ -97,22 +100,24 @@ class FirstConnection:
     """Tracker for the outcome of the initial connection to a cluster.
 
     Call `update` after each observation, then read the attributes. The connection succeeds when any server sends a
-    valid status, and fails when all servers have failed once.
+    valid status. If all servers fail once before that, there are two possible outcomes:
 
-    If no server responds, the cluster might just be down, so the tracker sets `outage`, which is not fatal. The
-    exception is a new gateway address (`is_known` is false). A gateway runs separately from the cluster, so the address
-    is probably wrong, and the tracker sets `failure`.
+    - `outage` is set if the cluster might just be down. The connection can still succeed later.
+    - `failure` is set otherwise, for example after a rejected login. This outcome is final.
+
+    A gateway runs separately from its cluster. If a new gateway address (`is_known` is false) does not respond, the
+    address is therefore probably wrong, and the outcome is `failure`.
 
     Args:
         needs_status: Whether a status is required. If false, any message counts as success. Pass False when not
             subscribing to status messages.
-        gateways: The number of servers that the monitor connects to.
+        gateways: The number of servers that the monitor connects to, whether they are gateways or members.
         is_known: Whether the cluster is saved, or its members were previously discovered through these addresses.
 
     Attributes:
-        failure: The fatal failure, or None while a connection may still succeed.
-        outage: The combined failure if all servers have failed but the cluster may recover, otherwise None.
-        is_established: Whether a valid status has been received. Later errors do not count as a failure.
+        failure: The fatal failure, or None while a connection can still succeed.
+        outage: The combined failure if all servers have failed but the cluster might recover, otherwise None.
+        is_established: Whether the connection has succeeded. Later errors do not count as a failure.
     """
 
     def __init__(self, *, needs_status: bool, gateways: int = 1, is_known: bool = False) -> None:
@@ -213,7 +218,10 @@ class FirstConnection:
 
 
 def failure_message(observer: ObserverState) -> FailureMessage:
-    """Return the user-facing message for a failed server connection. The caller adds the server's address."""
+    """Return the user-facing message for a failed server connection.
+
+    The message gives the problem, such as "Connection refused", and any advice. The caller adds the server's address.
+    """
     detail = printable(observer.connection.detail).removeprefix(f"{observer.name}: ")
     return explain(observer.connection.cause, detail, observer.server, observer.connection.diagnosis)
 
@@ -223,7 +231,12 @@ def _no_connection() -> ConnectionFailure:
 
 
 def _combined(failures: Mapping[str, ConnectionFailure], server: str) -> ConnectionFailure:
-    """Merge per-server failures into a single failure with one line per server."""
+    """Merge per-server failures into a single failure with one line per server.
+
+    Args:
+        failures: Each server's failure, by server name. Must not be empty.
+        server: The noun to use in the heading, such as "member" in "No status from any of 3 members:".
+    """
     kind = min(failure.kind for failure in failures.values())
     lines = [f"{name}: {failure.summary}" for name, failure in failures.items()]
     # If one server rejects the login, the others would too.

@@ -23,7 +23,10 @@ OnMessage = Callable[[str], None]
 Watch = Callable[[ClusterConfig, OnMonitor, OnMessage], Coroutine[Any, Any, None]]
 """Coroutine function that monitors a cluster until cancelled."""
 ServeDemo = Callable[[], AbstractAsyncContextManager[tuple[ClusterConfig, DemoAccess]]]
-"""Factory for an async context manager that serves the demo cluster. Raises `OSError` on failure."""
+"""Factory for an async context manager that serves the demo cluster.
+
+Entering the context yields the demo's connection settings and fault injection interface, or raises `OSError`.
+"""
 
 
 class OpenCluster:
@@ -36,7 +39,7 @@ class OpenCluster:
         monitor: The cluster's monitor, or None until it is created. It stops updating after a crash.
         journal: The path of the monitor's journal, if any. Kept here because a stopped monitor no longer exposes it.
         message: An explanation of why data is missing or stale, or "" if there is no problem.
-        is_ready: Set as soon as there is a monitor or a message.
+        is_ready: An `asyncio.Event` that is set once `monitor` or `message` is available, or the task has ended.
     """
 
     def __init__(self, config: ClusterConfig, demo: DemoAccess | None = None) -> None:
@@ -75,7 +78,7 @@ class OpenCluster:
 
     @property
     def names(self) -> ShortNames:
-        """The short names of the cluster's members."""
+        """An abbreviator that strips the members' common domain, such as `eu-west-1.compute.internal`, from names."""
         return short_names(() if self.monitor is None else self.monitor.state.members)
 
 
@@ -90,7 +93,7 @@ class Fleet:
         serve_demo: Serves the demo cluster for `open_demo`.
 
     Attributes:
-        refused: The refused passwords, shared by all monitors.
+        refused: The passwords that a server has rejected. All monitors share them to avoid sending them again.
     """
 
     def __init__(self, watch: Watch, serve_demo: ServeDemo) -> None:
@@ -101,7 +104,7 @@ class Fleet:
         self._demo: asyncio.Future[OpenCluster] | None = None
         self._running = Tasks()
         self._tasks: dict[asyncio.Task[None], OpenCluster | None] = {}
-        """All unfinished tasks, including tasks for closed clusters. The demo's task maps to None."""
+        """The cluster of each unfinished task, even if that cluster is closed. The demo's task maps to None."""
         self._listeners: tuple[Callable[[], None], ...] = ()
 
     @property
@@ -151,8 +154,8 @@ class Fleet:
     async def reconfigure(self, opened: OpenCluster, config: ClusterConfig) -> None:
         """Replace a cluster's settings, preserving its history and subscriptions. Ignores closed clusters.
 
-        Changing only the name or label does not drop any connection. Like `open`, this waits until the cluster is
-        ready.
+        Changing only the name or environment label does not drop any connection. The call waits until the cluster has
+        a monitor, or a message that explains why there is no data.
         """
         if opened not in self._opened:
             return
@@ -207,9 +210,9 @@ class Fleet:
             self._start_watching(opened)
 
     def _allow_typed_password(self, config: ClusterConfig) -> bool:
-        """Allow a rejected password to be tried again if the user has just typed it.
+        """Unblock the password in `config` if the user has just typed it. Return whether it was unblocked.
 
-        Return True if the password was unblocked.
+        A password is blocked after a server rejects it, so that it is not sent again.
         """
         return config.credentials.is_typed and self.refused.allow(config.credentials)
 
@@ -270,7 +273,12 @@ class Fleet:
         await self._watch(opened.config, on_monitor, on_message)
 
     async def _run_demo(self, demo: asyncio.Future[OpenCluster], previous: set[asyncio.Task[None]]) -> None:
-        """Serve and monitor the demo cluster, resolving the `demo` future once startup succeeds or fails."""
+        """Serve and monitor the demo cluster until cancelled.
+
+        Args:
+            demo: A future that receives the open cluster, or the exception if startup fails.
+            previous: Unfinished tasks of earlier demos, to wait for before starting.
+        """
         try:
             if previous:
                 await asyncio.wait(previous)

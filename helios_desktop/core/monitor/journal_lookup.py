@@ -39,7 +39,7 @@ class ClusterKey(NamedTuple):
 
     Attributes:
         owner: An identifier derived from the saved cluster's ID, or "" if the cluster is not saved.
-        places: The normalized address of each of the cluster's servers.
+        places: The normalized address of each of the cluster's servers, such as `localhost:2379`.
     """
 
     owner: str
@@ -142,10 +142,12 @@ def find_journal(histories: Iterable[JournalInfo], key: ClusterKey) -> JournalIn
 
 
 def choose_journal(key: ClusterKey, default: Path) -> JournalInfo:
-    """Return the cluster's existing journal, or pick a path for a new one. Reads journals but creates no files.
+    """Return the summary of a cluster's existing journal, or an empty summary with the path for a new journal.
+
+    This reads journals but creates no files.
 
     Args:
-        key: The cluster.
+        key: The cluster's identity.
         default: The preferred path for a new journal. If the path is taken, a number is added to the file name.
             Existing journals are looked up in the same folder.
     """
@@ -172,13 +174,16 @@ def read_last_seen(path: Path) -> LastSeen | None:
 def apply_retention(folder: Path, now_ns: EpochNs, age_s: float) -> None:
     """Delete old data from journals that are not being recorded. Call this in a thread.
 
-    A wrong system clock could make recent data look old. A new system date is therefore trusted only after an hour of
-    recording, and nothing is deleted while the servers report a different date. A journal that cannot be changed is
-    logged and skipped.
+    A wrong system clock could make recent data look old, so there are two safeguards:
+
+    - If the system time has jumped ahead of the recorded data, it is trusted only after another hour of recording.
+    - Nothing is deleted while a recent journal indicates that its servers' date differs from the local date.
+
+    A journal that cannot be changed is logged and skipped.
 
     Args:
         folder: The journal folder.
-        now_ns: The current time.
+        now_ns: The current system time.
         age_s: The age above which data is deleted.
     """
     histories = [history for history in list_journals(folder) if not (history.error or is_set_aside(history.path))]

@@ -67,6 +67,9 @@ async def watch(
 ) -> None:
     """Monitor a cluster and record it to a journal in `folder` until cancelled.
 
+    If another process has locked the journal, the cluster is monitored without recording. Once the lock is released, a
+    new monitor takes over and records.
+
     Args:
         config: The cluster.
         folder: The journal folder. If the cluster already has a journal, it is appended to.
@@ -138,7 +141,13 @@ def _journal_info_of(config: ClusterConfig, default: Path) -> JournalInfo:
 
 
 def _metadata(config: ClusterConfig, history: JournalInfo) -> dict[str, str]:
-    """Return the journal's `meta` entries. A saved cluster keeps its name even when it is opened by address."""
+    """Return the entries to store in a journal's `meta` table.
+
+    Args:
+        config: The cluster, which supplies the name, environment label, saved ID and addresses.
+        history: The journal. If it belongs to a saved cluster that is now opened by address, its existing entries are
+            reused so that the cluster keeps its name.
+    """
     key = key_of(config)
     if history.key.owner and history.key.owner != key.owner:
         return {name: text for name, text in history.about.items() if name != CLOCK_DIFFERS}
@@ -177,7 +186,10 @@ def _sync_metadata(monitor: Monitor, appender: JournalAppender, history: Journal
 
 
 def _smallest_clock_offset_ns(monitor: Monitor) -> int | None:
-    """Return the smallest absolute clock offset of any non-simulated server, or None if no offset is known."""
+    """Return the smallest absolute difference between a server's clock and the local clock, or None if unknown.
+
+    Simulated servers and servers with stale data are ignored.
+    """
     observers = (observer for observer in monitor.state.observers.values() if not observer.freshness.is_stale)
     offsets_ns = (observer.traffic.clock_offset_ns for observer in observers if not observer.is_simulated)
     return min((abs(offset_ns) for offset_ns in offsets_ns if offset_ns is not None), default=None)

@@ -34,7 +34,7 @@ _SOCKET_STARTS: Final = ("/", "@")
 Relative socket paths are not detected, because they can look like host:port.
 """
 _Members = Annotated[dict[str, Identity], msgspec.Meta(max_length=MAX_MEMBERS)]
-"""Format of the cache file: member identities, keyed by server name (such as host:port).
+"""Format of the cache file: each member's cluster ID and member ID, keyed by server name (such as host:port).
 
 The names contain no URL scheme, so a tampered file cannot disable TLS or switch to another protocol.
 """
@@ -61,7 +61,10 @@ class KnownMembers:
         self._has_changed = asyncio.Event()
 
     def addresses(self) -> Mapping[Address, Identity]:
-        """Return the identity of the member last seen at each address, skipping invalid addresses."""
+        """Return the cached addresses, each mapped to the cluster ID and member ID last seen there.
+
+        Invalid addresses are skipped.
+        """
         found = {}
         for name, identity in self._members.items():
             template = self._template_for(name)
@@ -74,7 +77,10 @@ class KnownMembers:
         return found
 
     def _template_for(self, name: str) -> Address:
-        """Choose the configured address that supplies the URL scheme and user for the cached member `name`."""
+        """Choose a configured address as the template for rebuilding a cached member's full address.
+
+        The cache stores only a server `name`, such as host:port. The template supplies the URL scheme and user.
+        """
         addresses = self._config.addresses
         same_server = (address for address in addresses if name.startswith(f"{address.host_and_port}/"))
         template = next(chain(same_server, (address for address in addresses if not address.is_ssh), addresses))

@@ -1,4 +1,7 @@
-"""Manage a monitor's rate-limited sessions: one per configured address and one per discovered member."""
+"""Manage a monitor's sessions: one per configured address and one per discovered member.
+
+Rate limits restrict how much data each session adds to the journal, and how fast discovery starts new sessions.
+"""
 
 import asyncio
 import dataclasses
@@ -48,7 +51,7 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import error_name, keep_running, run_until_first_completed
 
 READ_CREDENTIALS_NS: Final = 5 * NS
-"""Interval for reloading the credentials while a server is rejecting a session's connection."""
+"""Interval for reloading the credentials, in case they have changed, while a server is rejecting a session."""
 
 _log = logging.getLogger(__name__)
 
@@ -87,13 +90,14 @@ class MemberSessions:
         owner: The monitor.
         steady_ns: A monotonic clock.
         rng: The source of jitter for retries.
-        phase_ns: The offset of each poll within its polling period.
-        refused: The passwords that must not be sent again.
+        phase_ns: The offset of each poll within the polling period, so that clusters are not all polled at once.
+        refused: The passwords that a server has rejected, which must not be sent again.
         on_observation: Called with every observation from any session.
         on_relayed: Called with each message from a relaying gateway.
 
     Attributes:
-        by_name: The current sessions, by session name.
+        by_name: The current sessions, by name: the server's host:port and path, or the member's name if one gateway
+            serves all members.
     """
 
     def __init__(
@@ -183,7 +187,8 @@ class MemberSessions:
     def retry_missing(self) -> None:
         """Retry unresponsive gateways early, skipping their backoff. Call this once per second.
 
-        Each is retried about once per status period, as long as another gateway is reporting.
+        Each gateway is retried about as often as it would normally send a status. This only happens while another
+        gateway is still reporting.
         """
         for name in due_for_retry(self._owner.state):
             if name in self.by_name:
@@ -293,9 +298,15 @@ class MemberSessions:
                 self._session_ends[name].set_result(None)
 
     def _start_session(self, group: asyncio.TaskGroup, name: str, address: Address, node: str | None) -> None:
-        """Start a supervised session as a task in `group`.
+        """Start a supervised session in the background.
 
         If the session raises an exception or exceeds its rate limit, a new session takes over after a delay.
+
+        Args:
+            group: The task group in which the session runs.
+            name: The session's name, which is attached to its observations.
+            address: The server to connect to.
+            node: The member to monitor at that address, or None if it is not known in advance.
         """
         session = self._open_session(name, address, node)
         self.by_name[name] = session
@@ -399,15 +410,18 @@ class MemberSessions:
 
     @property
     def _follows_members(self) -> bool:
-        """Whether a single address serves all members through `?node=`, as a gateway with a simulated cluster does."""
+        """Whether one gateway serves all members, as it does for a simulated cluster.
+
+        Each session then selects its member with the `?node=` query parameter.
+        """
         is_one_gateway = len(self._owner.config.addresses) == 1 and not self._owner.is_relayed
         return self._owner.config.follows_members or (is_one_gateway and self._owner.state.is_simulated)
 
     def follow_members(self) -> None:
-        """Start a session per new member through the configured gateway, and stop the sessions of removed members.
+        """Start sessions for new members and stop the sessions of removed members, if one gateway serves all members.
 
-        Call it when the cluster's membership has changed. It does nothing unless one gateway serves all members with
-        `?node=`.
+        The new sessions connect to that gateway, and select their member with the `?node=` query parameter. Call this
+        when the cluster's membership has changed.
         """
         members = self._owner.state.nodes.keys()
         if not members or self._group is None or not self._follows_members:
@@ -425,7 +439,11 @@ class MemberSessions:
             self.stop(removed_member)
 
     def _watch_members(self, members: Mapping[str, Address]) -> None:
-        """Open sessions for newly discovered members, and stop the sessions of removed members."""
+        """Start sessions for newly discovered members, and stop the sessions of members that were removed or moved.
+
+        Args:
+            members: The addresses that a session has discovered, by member name.
+        """
         if self._group is None:
             return
         self._end_cache_fallback()
@@ -454,9 +472,13 @@ class MemberSessions:
         return None if observer is None else observer.node
 
     def _has_moved(self, name: str, address: Address | None) -> bool:
-        """Return whether the discovered member behind the session `name` appears to have moved to `address`.
+        """Return whether a discovered member appears to have moved to a new address.
 
-        The old address must be down or serving another member. In addition, `address` must not have been tried yet.
+        This is the case if the old address is down or serves another member, and the new address has not been tried.
+
+        Args:
+            name: The session that connects to the member's old address.
+            address: The member's most recently discovered address, or None if there is none.
         """
         observer = self._owner.state.observers.get(name)
         if observer is None or name not in self._discovered:
@@ -466,14 +488,17 @@ class MemberSessions:
         return observer.is_down or observer.node not in {None, self._discovered[name]}
 
     def try_cached_members(self, known: KnownMembers, observations: Sequence[Observation]) -> None:
-        """Fall back to the cached member addresses if all configured addresses are down. Happens at most once.
+        """Update the member cache, and fall back to its addresses if all configured addresses are down.
+
+        Call this after each batch of observations. The fallback happens at most once, and never after a current member
+        list has arrived.
 
         The cache is not used while a configured address responds, because that address might now serve a different
         cluster, to which the cached members do not belong.
 
         Args:
-            known: The remembered members.
-            observations: The batch that was just applied. If it has a tick, `known` is updated from the state.
+            known: The member cache.
+            observations: The batch that was just applied. The cache is updated only if the batch has a clock tick.
         """
         if any(observation.kind is Kind.TICK for observation in observations):
             known.update(self._owner.state)
@@ -526,10 +551,10 @@ def _new_session(config: ClusterConfig, address: Address, options: SessionOption
 
 
 def internal_error(error: Exception, now_ns: EpochNs, pause_s: float) -> ConnectionChange:
-    """Build the backoff `ConnectionChange` for a session that crashed with an unexpected exception.
+    """Build a `ConnectionChange` reporting that a session has crashed and will reconnect after a delay.
 
     Args:
-        error: The exception, which is named in the detail.
+        error: The unexpected exception. Its name is stored in the result's `detail` field.
         now_ns: The current time on the sessions' monotonic clock (`make_clock`).
         pause_s: The time until the next attempt.
     """

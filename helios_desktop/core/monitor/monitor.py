@@ -70,7 +70,10 @@ _SEED_BATCH: Final = 24
 """Batch size for applying the demo's simulated history. One batch takes about as long as one GUI frame."""
 _PROBE_S: Final = 0.1
 _STALL_NS: Final = NS
-"""Stall threshold: the event loop is considered stalled if a short sleep (`_PROBE_S`) actually takes this long."""
+"""Threshold for detecting a stalled event loop before the demo switches to real time.
+
+The loop counts as stalled if a short sleep (`_PROBE_S`) takes at least this long.
+"""
 HISTORY_NS: Final = 86_400 * NS
 """Length of history to backfill from a gateway."""
 RECENT_NS: Final = 900 * NS
@@ -79,7 +82,7 @@ RECENT_NS: Final = 900 * NS
 Clients get older values from the recorded history.
 """
 _JOURNALED_BYTES: Final = 4 * 1024 * 1024
-"""Memory budget of the event log if older events can be read from the journal."""
+"""Memory budget of the event log while a journal is being recorded. Evicted events can be read from the journal."""
 _RECENT_BYTES: Final = 2 * 1024 * 1024
 _RECENT_EVENTS: Final = 2_000
 """Event log capacity for a monitor that is configured to keep only the last few minutes in memory.
@@ -89,10 +92,10 @@ Some events must stay in memory, because a later message can add details to an e
 
 
 HistoryFetcher = Callable[[Path, Download, Callable[[], None]], Awaitable[None]]
-"""Coroutine function that backfills a journal, given its path, a download function and a callback.
+"""Coroutine function that backfills a journal with a gateway's recorded history.
 
-The callback is invoked whenever older data has been added. The function may raise `CallError`, `RecordingError`,
-`sqlite3.Error` or `OSError`.
+It takes the journal's path, a download function, and a callback to invoke whenever older data has been added. On
+failure, it raises `CallError`, `RecordingError`, `sqlite3.Error` or `OSError`.
 """
 
 _log = logging.getLogger(__name__)
@@ -129,7 +132,7 @@ class Monitor:
         clock: Converts monotonic time to the time that is displayed and recorded.
         poll_rate: The sessions' polling rate.
         identity_warning: The latest event suggesting that this is a different cluster, if any.
-        feed: The active source of observations. A feed may replace itself with another.
+        feed: The active source of observations. It can change while the monitor is running.
     """
 
     def __init__(
@@ -188,14 +191,20 @@ class Monitor:
         self._history_fetcher = fetch_history
         self._history_task: asyncio.Task[None] | None = None
         self._unfetched_ns = 0
-        """Time of the gateway checkpoint whose earlier history still has to be fetched. 0 if no fetch is pending."""
+        """End of the history that still has to be downloaded from a relaying gateway, or 0 if there is none.
+
+        This is the time of the gateway's last checkpoint.
+        """
 
         self._listeners: list[Listener] = []
         self._jump_listeners: list[Callable[[], None]] = []
         self._topic_listeners: list[Callable[[], None]] = []
 
     def now_ns(self) -> EpochNs:
-        """Return the current time. System clock corrections take effect on the next clock tick."""
+        """Return the current time on the monitor's clock, which is the time that is displayed and recorded.
+
+        If the system clock is corrected, the monitor's clock only follows on its next once-per-second tick.
+        """
         return self.clock.now_ns()
 
     @property
@@ -342,7 +351,7 @@ class Monitor:
         return self.config.topics
 
     def listen_to_topics(self, listener: Callable[[], None]) -> None:
-        """Call `listener` whenever the topic subscriptions are set."""
+        """Call `listener` after every call to `subscribe`, even if the topics have not changed."""
         self._topic_listeners.append(listener)
 
     def subscribe(self, topics: frozenset[Topic]) -> None:
@@ -354,7 +363,7 @@ class Monitor:
             listener()
 
     def rename(self, config: ClusterConfig) -> None:
-        """Copy the name, label and saved ID from `config` without affecting any connection."""
+        """Copy the cluster's name, environment label and saved-cluster ID from `config`, without reconnecting."""
         self.config = dataclasses.replace(self.config.named_like(config), saved_id=config.saved_id)
 
     @property
@@ -446,7 +455,7 @@ class Monitor:
         self.feed.on_relayed(message)
 
     def cut_off(self, name: str, change: ConnectionChange) -> None:
-        """Mark every connection as failed, because the cluster cannot currently be monitored.
+        """Mark every connection as failed when monitoring is impossible, for example after an internal error.
 
         If `run` is called afterwards, it keeps the state's time up to date but opens no connections.
 
@@ -532,7 +541,7 @@ class Monitor:
     # State replacement
 
     def continue_from(self, state: ClusterState, series: SeriesStore) -> None:
-        """Start a new recording run with the state and series from a relaying gateway's checkpoint.
+        """Replace the state and series with a relaying gateway's checkpoint, and start a new recording run.
 
         If backfill is enabled (see the `fetch_history` argument), the time before the checkpoint is marked as a gap in
         the journal. `fetch_missing_history` fills that gap later.
@@ -547,8 +556,9 @@ class Monitor:
     def fetch_missing_history(self) -> None:
         """Start a background download of the history that precedes the relaying gateway's last checkpoint.
 
-        This does nothing until the recording run that starts at that checkpoint has been written to the journal, so
-        keep calling it. At most one download is started per run.
+        Each checkpoint starts a new recording run (see `continue_from`). The download cannot start until that run has
+        been written to the journal and any previous download has ended. Earlier calls do nothing, so call this method
+        repeatedly. At most one download is started per checkpoint.
         """
         if not self._unfetched_ns:
             return
@@ -577,7 +587,7 @@ class Monitor:
         ended_ns: EpochNs,
         history_since_ns: EpochNs | None = None,
     ) -> None:
-        """Replace the state, clear the event log and start a new run in the journal.
+        """Replace the state and time series, clear the event log, and start a new recording run in the journal.
 
         The log is cleared because the new state may use a different clock. Old events keep their timestamps, so they
         could appear to be later than new events.

@@ -20,7 +20,8 @@ def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: Epoch
     Polling is needed for the Go gateway, which pushes only two kinds of changes (wire.md §3). That gateway is
     recognised by its status messages.
 
-    When the leader or its gateway is lost, `Status` is also polled once, to avoid waiting for the next periodic status.
+    The Go gateway is also polled once for `Status` when the leader changes, or when the leader or its gateway is lost.
+    This avoids waiting for the next periodic status.
 
     Args:
         state: The cluster's current state.
@@ -53,9 +54,9 @@ def histograms_of(observer: ObserverState) -> tuple[str, ...]:
 
 
 def _lost_ns(state: ClusterState) -> int:
-    """Return the time at which the leader last changed or was lost.
+    """Return the last time that the leader changed, the leader was lost, or the connection to its gateway failed.
 
-    Losing the connection to the leader's gateway also counts. The result is 0 if no leader has been seen yet.
+    The result is 0 if no leader has been seen yet.
     """
     if not state.leaderships:
         return 0

@@ -19,7 +19,7 @@ members.
 """
 NEW_SESSIONS_PER_MINUTE: Final = 2 * MAX_DISCOVERED_SESSIONS
 PROBES_PER_MINUTE: Final = 200
-"""Maximum number of connections per minute for probing members' candidate addresses."""
+"""Maximum number of connection attempts per minute for finding out at which addresses members are reachable."""
 _LINE_BYTES: Final = 100
 _ROW_BYTES: Final = 400
 """Approximate journal overhead per observation and per event, excluding message text."""
@@ -64,8 +64,9 @@ class FixedWindowLimiter:
 def journal_bytes(applied: Iterable[RecordedObservation]) -> dict[str, int]:
     """Estimate the uncompressed bytes that observations and their events add to a journal, by connection name.
 
-    An event stores copies of the messages that support it. If the monitor's own timer triggered the event, each copy
-    counts against the connection that received the original message.
+    An event stores copies of the messages that are its evidence. These copies normally count against the connection
+    whose observation triggered the event. If the monitor's own timer triggered it, there is no such connection, so each
+    copy counts against the connection that received the original message.
     """
     sizes: dict[str, int] = defaultdict(int)
     for recorded in applied:

@@ -26,17 +26,20 @@ from helios_protocol.json_codec import DECODE_ERRORS
 
 PROTOCOL: Final = f"helios-observations-{FOLD_VERSION}"
 OFFERED_PROTOCOLS: Final = (PROTOCOL, "helios-observations-35")
-"""WebSocket subprotocols that the client offers.
+"""WebSocket subprotocols that the client offers in order to request relayed observations.
 
-The second entry is the only subprotocol that 0.1.0 gateways accept. Without it, they would fall back to sending a
-single node's messages.
+Gateways of version 0.1.0 accept only the second entry. Without it, they would send a single node's messages instead of
+relaying observations of the whole cluster.
 """
 _ANY_PROTOCOL: Final = re.compile(r"helios-observations-([0-9]{1,9})")
 _MAX_LABEL: Final = 16
 
 
 def fold_version_of(protocol: str) -> int:
-    """Extract the reducer version from a subprotocol such as "helios-observations-35", or return 0 if it has none."""
+    """Return the reducer version in a WebSocket subprotocol name, or 0 if it is not a relay subprotocol.
+
+    For example, "helios-observations-35" gives 35.
+    """
     match = _ANY_PROTOCOL.fullmatch(protocol)
     return 0 if match is None else int(match[1])
 
@@ -80,7 +83,10 @@ _decode: Final = msgspec.json.Decoder(_CheckpointMessage | _ObservationsMessage)
 
 
 def read_relayed(text: str) -> Checkpoint | Sequence[Observation]:
-    """Decode a relayed message into a checkpoint or observations. Return () for a pong, or any other text."""
+    """Decode a WebSocket message from a relaying gateway into a checkpoint or a batch of observations.
+
+    Any other message, such as a pong or invalid JSON, gives an empty tuple.
+    """
     try:
         return _decode(text).data
     except DECODE_ERRORS:

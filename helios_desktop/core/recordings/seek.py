@@ -261,7 +261,8 @@ def run_of(runs: Sequence[RunRow], seq: int) -> RunRow:
 def restore_checkpoint(reader: JournalReader, run: RunRow, seq: int) -> tuple[ClusterState, CheckpointRow] | None:
     """Restore the last checkpoint of a run at or before an observation.
 
-    If the checkpoint is inconsistent or in an unknown format, only the latest reports are restored, without history.
+    If the checkpoint is inconsistent or in an unknown format, the state is rebuilt from the servers' last reports,
+    which the checkpoint embeds. A rebuilt state has no history.
 
     Args:
         reader: The open recording.
@@ -269,7 +270,7 @@ def restore_checkpoint(reader: JournalReader, run: RunRow, seq: int) -> tuple[Cl
         seq: The observation's sequence number.
 
     Returns:
-        The state and the checkpoint's row, or None if there is no such checkpoint or this version cannot read it.
+        The state and the checkpoint's row, or None if there is no such checkpoint or it cannot be read or rebuilt.
     """
     row = reader.checkpoint(seq)
     if row is not None and row.run == run.id:

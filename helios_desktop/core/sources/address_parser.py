@@ -38,8 +38,8 @@ def parse_address(text: str) -> Address:
     `[fe80::1%eth0]:8080`. The scheme defaults to http for loopback addresses and to https otherwise. Surrounding quotes
     and known API paths are stripped.
 
-    Plugin sources are detected by scheme or by port. A Helios gateway that listens on a plugin's port
-    therefore needs an explicit `ws://` or `wss://`.
+    The address also determines the type of server. A plugin is selected by its scheme (`etcd://host`) or by its
+    well-known port (`host:2379`). To reach a Helios gateway on such a port, use an explicit `ws://` or `wss://`.
 
     Raises:
         AddressError: The address is invalid or contains credentials. A username is only allowed in `ssh://user@host`.
@@ -99,9 +99,11 @@ def split_addresses(text: str) -> tuple[str, ...]:
 def parse_addresses(text: str) -> tuple[Address, ...]:
     """Parse a list of server addresses, preserving their order.
 
+    If the list starts with a plugin's scheme, later entries without a scheme inherit it. For SSH, their user and port
+    also default to the first entry's. In `ssh://admin@one:2222,two`, the second address is `ssh://admin@two:2222`.
+
     Args:
-        text: One or more addresses, separated by commas or whitespace. In
-            `ssh://admin@one:2222,two`, later hosts inherit the scheme, user and port by default.
+        text: One or more addresses, separated by commas or whitespace.
 
     Raises:
         AddressError: The text is empty, or an address is invalid or a duplicate. If there are several addresses, the

@@ -10,7 +10,10 @@ from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.failures import SERVER, Failure
 
 WATCH_S: Final = 6.0
-"""Time spent listening for messages, slightly longer than a Helios gateway's status interval."""
+"""Default time that the connection check spends counting incoming messages.
+
+It is slightly longer than the interval between a Helios gateway's status messages.
+"""
 STATUS_WITHIN_S: Final = 12.0
 """Timeout for the first status: two status intervals plus two seconds of network delay."""
 
@@ -64,9 +67,9 @@ class StepConclusion(Struct, frozen=True):
         outcome: Whether the step passed, failed, warned or was skipped.
         text: Result message, as a full sentence.
         advice: Suggested next step for the user, or "".
-        cause: Cause of the failure or warning, or `NONE`.
+        cause: Category of the failure or warning, such as `TLS`, or `NONE`.
         brief: One- or two-word result for compact lists, or "" if the step name is enough.
-        diagnosis: A more specific explanation of the failure than `cause`, or `NONE`.
+        diagnosis: The specific failure within the `cause` category, such as `UNKNOWN_ISSUER`, or `NONE`.
         title: Failure headline, such as "Connection refused", or "" if `text` is not a failure message.
         reason: Explanation of `title`, such as "nothing is listening on that port", or "".
     """
@@ -91,9 +94,9 @@ class CheckResult(Struct, frozen=True):
         took_s: Step duration, or 0 if it was skipped.
         text: Result message, as a full sentence.
         advice: Suggested next step for the user, or "".
-        cause: Cause of the failure or warning, or `NONE`.
+        cause: Category of the failure or warning, such as `TLS`, or `NONE`.
         brief: One- or two-word result, or "" if the step name is enough.
-        diagnosis: A more specific explanation of the failure than `cause`, or `NONE`.
+        diagnosis: The specific failure within the `cause` category, such as `UNKNOWN_ISSUER`, or `NONE`.
         title: Failure headline, such as "Connection refused", or "" if `text` is not a failure message.
         reason: Explanation of `title`, such as "nothing is listening on that port", or "".
     """
@@ -133,7 +136,12 @@ def note(text: str, advice: str = "", cause: Cause = Cause.NONE) -> StepConclusi
 
 
 def failed(failure: Failure, server: str = SERVER) -> StepConclusion:
-    """Return the result for a failed step. `server` is the noun used for the server in messages, such as "member"."""
+    """Return the result for a failed step, with a user-facing message and advice.
+
+    Args:
+        failure: The connection failure to describe.
+        server: The noun that the message uses for the server, such as "member".
+    """
     message = failure.message(server)
     return StepConclusion(
         Outcome.FAILED,

@@ -8,15 +8,19 @@ from helios_desktop.core.model.observation import MAX_SLOWDOWN
 from helios_protocol.timestamps import NS
 
 STABLE_LEVELS: Final = math.log2(MAX_SLOWDOWN)
-"""Highest throttle level that slows only clusters without an open incident."""
+"""Value of `Throttle.level` at which stable clusters (those without an open incident) are fully throttled.
+
+Only higher levels slow the polling of clusters with an incident.
+"""
 MAX_LEVEL: Final = 2 * STABLE_LEVELS
 _START_INTERVAL_S: Final = 0.05
 """Interval between monitor starts, roughly the time needed for one cluster's TLS handshakes."""
 _SETTLING_NS: Final = 4 * NS
 """Base delay between speeding up polling and reporting the faster rate to the monitor.
 
-The actual delay is this value times the old slowdown. That leaves time for the poll that is already scheduled, and for
-two more at the faster rate.
+The monitor derives its timeouts from the reported rate, so polling must speed up first. The actual delay is this value
+times the last reported slowdown. That leaves time for the poll that is already scheduled, and for two more at the
+faster rate.
 """
 
 
@@ -54,9 +58,11 @@ class PollRate:
         rank: Value in [0, 1). Clusters with a higher rank are slowed first.
 
     Attributes:
-        slowdown: Polling period multiplier. Always a power of two, so that polls stay aligned.
-        reported_slowdown: The multiplier that sessions report to the monitor. It follows an increase in `slowdown`
-            immediately, but a decrease only after a few polls at the faster rate.
+        slowdown: Polling period multiplier. Always a power of two, so that the members' polls stay aligned with each
+            other.
+        reported_slowdown: The multiplier that sessions report to the monitor, which scales its timeouts to match. The
+            value follows an increase in `slowdown` immediately, but a decrease only after a few polls at the faster
+            rate.
     """
 
     def __init__(self, min_slowdown: int = 1, rank: float = 0.0) -> None:

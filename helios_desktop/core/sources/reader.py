@@ -31,7 +31,7 @@ class ParseResult(Struct, Generic[M], frozen=True, gc=False):
         rtt_ns: Round-trip time measured by this observation, or None.
         clock_offset_ns: Clock offset (server minus local), or None if unknown. Only used if `rtt_ns` is set.
         frame: The received message. It becomes an event unless it is a duplicate.
-        is_repeated: Whether the message is a duplicate.
+        is_repeated: Whether the message is a duplicate. If so, `is_out_of_order` is also true.
         lost: Number of messages lost before this one. None means no gap; 0 means a gap of unknown size.
         missed_statuses: Number of expected statuses missing before this one.
         topics: The subscription sent by the client, or None if unchanged.
@@ -71,8 +71,9 @@ class Reader(Generic[M]):
             in checkpoints. Its timestamp fields must be annotated as `EpochNs`, so that `monitor/clock.py` can adjust
             them after a clock change.
         capabilities: Default server capabilities, used until a `ParseResult` overrides them.
-        read: Parse function. Takes the state, the report, any observation except an evaluation tick, and the states of
-            the source's other servers. Must not raise on any input.
+        read: Parse function. Takes a server's parser state, its current member report, the observation to parse, and
+            the parser states of the source's other servers. The observation is never an evaluation tick. Must not raise
+            on any input.
         status_message: Returns the last accepted Helios status in a parser state, if any.
     """
 

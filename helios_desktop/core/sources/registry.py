@@ -16,9 +16,9 @@ SOURCES: Final[dict[str, Source]] = {HELIOS.name: HELIOS}
 """Registered sources (protocol clients), keyed by name."""
 
 read_frame: Final = decode
-"""Decoder for all pushed messages.
+"""Decoder for frames, the messages that a server pushes.
 
-Frames do not record which source they came from, so Helios is the only source that can push messages.
+Frames do not record their source, so all are decoded as Helios messages. Other sources therefore cannot push messages.
 """
 
 
@@ -32,14 +32,17 @@ def add_source(source: Source) -> None:
 
 
 def member_source() -> MemberSource | None:
-    """Return the source that handles `--endpoints`, or None if no plugin provides one."""
+    """Return the source that connects directly to members (such as etcd), or None if no plugin provides one.
+
+    This source handles the addresses in the `--endpoints` option.
+    """
     return next((source for source in SOURCES.values() if isinstance(source, MemberSource)), None)
 
 
 def is_message(observation: Observation) -> bool:
-    """Return whether an observation counts as a message from the cluster.
+    """Return whether an observation is a cluster message, to be included in message counts and raw output.
 
-    Frames and REST responses count, except for the responses of a Helios gateway's admin API.
+    Pushed frames and REST responses are cluster messages, except for responses from a Helios gateway's admin API.
     """
     if observation.kind is Kind.REST:
         return observation.source.partition("?")[0] not in BODY_TYPES

@@ -33,7 +33,7 @@ class RejectedSession:
         await self._is_stopped.wait()
 
     def reconnect_now(self) -> None:
-        """Log and report the rejection."""
+        """Log and report the rejection instead of connecting. Do nothing if the session is stopped."""
         if not self._is_stopped.is_set():
             _log.warning("%s: %s", self._options.name, self._failure.message())
             self._announce(Phase.REJECTED, self._failure)

@@ -65,7 +65,8 @@ class SessionOptions:
         topics: The initial subscription.
         epoch: Last connection number used by a previous session with this name. Numbering continues from it.
         refused: Rejected passwords that must not be retried, shared by all sessions in the process.
-        cluster: Key shared by a cluster's sessions, used to serialize logins with a new password.
+        cluster: Key shared by a cluster's sessions. Sessions with the same key try a new password one at a time, so
+            that a wrong password does not lock the account.
         on_members: Called periodically with each member's address, if the addresses are reachable from this machine.
         earlier: The member previously seen at this address. If a different server responds, the session is rejected
             and no password is sent. That server's data is not recorded.
@@ -146,9 +147,9 @@ class GatewaySession(SourceSession, Protocol):
 
 @dataclass(frozen=True)
 class DataPosition:
-    """A server's latest data revision, with its Raft commit and applied indices just after that revision.
+    """A server's latest data revision, with the Raft commit and applied indices from the same status response.
 
-    An index is 0 if the server does not report it.
+    The indices are read just after the revision. An index is 0 if the server does not report it.
     """
 
     revision: int
@@ -169,8 +170,8 @@ class ComparingSession(SourceSession, Protocol):
         The server reads its whole database to compute the hash.
 
         Args:
-            revision: The revision to hash, if the server still has it.
-            comparison: ID shared by all members' hashes in one comparison.
+            revision: The revision to hash. If it has been compacted, the latest revision is hashed instead.
+            comparison: ID of the consistency check. It is copied into the result, to match up the members' hashes.
 
         Raises:
             CallError: The request failed.
@@ -221,9 +222,10 @@ class Source:
         api_paths: URL paths stripped from the end of an address, since users often paste full URLs.
         schemes: Schemes suggested by the "Unsupported scheme" error.
         ports: Ports that select this source, even with `http://` or without a scheme.
-        parse_address: Parses an address with one of the source's additional schemes; returns None for any other text.
+        parse_address: Parses an address with a source-specific syntax, such as etcd's `unix:///path`. Returns None for
+            any other text.
         qualify: Adds this source's scheme to comma-separated addresses, so that they select it regardless of port.
-        find_proxy: Chooses the proxy for an address. None selects curl's rules.
+        find_proxy: Chooses the proxy for an address. If this attribute is None, curl's proxy rules apply.
     """
 
     name: str
@@ -248,7 +250,8 @@ class GatewaySource(Source):
 
     Attributes:
         open_session: Creates a session that can also subscribe, poll and download.
-        open_download: Logs in to download a gateway's recording without a session. Raises `CallError`.
+        open_download: Returns an async context manager that logs in and yields a `Download` function for the gateway's
+            recording. No session is needed. A failed login or download raises `CallError`.
     """
 
     open_session: Callable[[Endpoint, SessionOptions], GatewaySession]

@@ -22,9 +22,10 @@ def prepare_environment() -> None:
 
 
 def _home() -> str:
-    """Unset HOME, and look up the home directory in the password database.
+    """Return the home directory from the password database, to replace a missing or relative HOME.
 
-    Returns "/nonexistent" if the user has no entry, as in some containers.
+    Unsets HOME, which would otherwise take precedence. Returns "/nonexistent" if the user has no entry, as in some
+    containers.
     """
     os.environ.pop("HOME", None)
     try:

@@ -199,7 +199,11 @@ class DerivedRowBuilder:
         self._run_ends_ns.sort()
 
     def keep(self, is_kept: Callable[[int], bool]) -> None:
-        """Discard events for which `is_kept(number)` is false."""
+        """Discard events that are no longer stored, along with their rows.
+
+        Args:
+            is_kept: A predicate that takes an event number and returns whether to keep the event.
+        """
         for by_number in (self._events, self._reported_wins, self._new_terms):
             for number in [number for number in by_number if not is_kept(number)]:
                 del by_number[number]
@@ -236,7 +240,12 @@ class DerivedRowBuilder:
         return [_with_end(row, now_ns) if row.is_lasting else row for row in self._cached_rows] + ongoing_rows
 
     def _build_rows(self, live: ClusterState | None, ongoing_rows: Sequence[Row]) -> Iterator[Row]:
-        """Yield all rows except `ongoing_rows`, which belong to open incidents."""
+        """Yield all derived rows except those of open incidents.
+
+        Args:
+            live: The current state of a live cluster, or None for a recording.
+            ongoing_rows: The rows of open incidents. Used only to find the events and data gaps that they explain.
+        """
         open_keys = {incident.key for incident in live.open_incidents} if live else set()
         closed_rows: list[Row] = []
         for key, (_number, rows) in self._incidents.items():
@@ -283,7 +292,13 @@ class DerivedRowBuilder:
                 yield _no_data(gap.since_ns, gap.until_ns, sanitize_line(reason))
 
     def _no_data_rows(self, live: ClusterState | None, explanations: Iterable[Row]) -> Iterator[Row]:
-        """Yield a row per long period without reports, unless one of `explanations` covers it."""
+        """Yield a row for each long, unexplained period in which the cluster's state was not reported.
+
+        Args:
+            live: The current state of a live cluster, or None for a recording.
+            explanations: Rows that already explain missing data, such as disconnections. A period that lies within one
+                of these rows is skipped.
+        """
         spans: dict[int, int | None] = dict(self._no_data_spans)
         if live is not None:
             spans |= {span.since_ns: span.until_ns for span in live.blind_spans}
@@ -299,7 +314,15 @@ class DerivedRowBuilder:
     def _redundancy_test(
         self, events: Sequence[tuple[Row, Fact]], faults: PeriodIndex, silences: PeriodIndex
     ) -> Callable[[Row, Fact], bool]:
-        """Return a predicate that tests whether an event is already covered by another row."""
+        """Return a predicate that tests whether an event only repeats what another row reports.
+
+        For example, a node's restart is redundant during a fault of that node.
+
+        Args:
+            events: The `(row, event body)` pairs. The predicate takes the same two values.
+            faults: The fault periods, indexed by node name.
+            silences: The periods without data, such as disconnections, all indexed under the name "".
+        """
         wins = PeriodIndex((f"{_name(row)} {row.term or 0}", _period(row)) for row in self._reported_wins.values())
         inferred_wins = [row for row, _body in events if row.is_election]
         repeated_keys = _repeated_wins([*self._reported_wins.values(), *inferred_wins])
@@ -369,7 +392,13 @@ class DerivedRowBuilder:
     def _disconnections(
         self, events: Sequence[tuple[Row, Fact]], faults: PeriodIndex, *, is_live: bool
     ) -> Iterator[Row]:
-        """Yield one row per group of simultaneous disconnections, skipping any that a node fault explains."""
+        """Yield one row per group of connections that the monitor lost at about the same time.
+
+        Args:
+            events: The `(row, event body)` pairs, in event order.
+            faults: The fault periods, indexed by node name. A disconnection during its node's fault is skipped.
+            is_live: Whether the cluster is being monitored. If so, a row without an end is marked as ongoing.
+        """
         groups: list[list[Row]] = []
         open_until_ns: dict[str, EpochNs] = {}  # retries belong to the same row
         back_ns = defaultdict[str, list[int]](list)
@@ -397,7 +426,7 @@ class DerivedRowBuilder:
                 yield self._mark_if_interrupted(_with_end(row, until_ns))
 
     def _mark_if_interrupted(self, row: Row) -> Row:
-        """Return the row, with its end marked as unknown if monitoring stopped at that same time."""
+        """Return the row, with its end marked as unknown if the row ends exactly when a monitoring run stopped."""
         return _without_end(row) if row.end_ns in self._run_ends_ns else row
 
 
@@ -471,9 +500,16 @@ def _latency_spike_rows(
     cut_ns: Mapping[LatencyRise, int],
     faults: PeriodIndex,
 ) -> Iterator[tuple[str, Row]]:
-    """Yield a `(key, row)` pair for each latency spike that no fault explains.
+    """Yield a row that spans each latency spike, unless a fault explains the spike.
 
-    `key` identifies the existing row for the spike's peak. `row` is its replacement, and spans the whole spike.
+    Args:
+        events: The `(row, event body)` pairs, in event order.
+        ongoing: The spikes that are still ongoing.
+        cut_ns: The time of the last sample for each spike that was ongoing when monitoring stopped.
+        faults: The fault periods, indexed by node name, or by "" for the whole cluster.
+
+    Yields:
+        `(key, row)` pairs. `key` identifies the existing row for the spike's peak, which `row` replaces.
     """
     peaks: dict[object, Row] = {}
     latest: dict[object, LatencyRise] = {}

@@ -21,7 +21,7 @@ from helios_protocol.sorting import sorted_names
 MAX_EVIDENCE: Final = 4
 
 _GENERAL_CLUES: Final = {LOST_CLUE: 2, ELECTED_CLUE: 3, KEPT_RUNNING_CLUE: 4}
-"""Sort rank of each generic kind of incident evidence.
+"""Sort ranks for evidence that is not specific to a cause, such as an election. Lower is more relevant.
 
 Ranks start at 2, because evidence for the incident's main cause has rank 0, and evidence for other causes has rank 1.
 """
@@ -44,10 +44,13 @@ class EvidenceLine(NamedTuple):
 
 
 class _Candidate(NamedTuple):
-    """A timestamped candidate for an incident's evidence list.
+    """An evidence line before the incident's evidence list is truncated and sorted by time.
 
-    `addition` is a sentence that names other affected members. It is stored separately, so that it is still shown if
-    the line's explanation is dropped as a duplicate.
+    Attributes:
+        at_ns: When the evidence was observed.
+        line: The line to display.
+        addition: A sentence such as "The same applies to node2.", or "". It is kept apart from `line.more`, because
+            that text is dropped if it repeats an earlier line's.
     """
 
     at_ns: int

@@ -38,7 +38,10 @@ class FaultBar(NamedTuple):
 
 
 def fault_bars(periods: Iterable[Row]) -> list[FaultBar]:
-    """Return chart bars for the outage and fault rows, oldest first. Long-running conditions get no bar."""
+    """Return chart bars for the outages and faults among the timeline rows in `periods`, oldest first.
+
+    Conditions that are tracked separately from health incidents get no bar (see `has_bar`).
+    """
     rows = sorted(filter(has_bar, periods), key=attrgetter("at_ns"))
     return [_bar(row, _label(row), is_critical=_is_critical(row)) for row in rows]
 
@@ -77,8 +80,8 @@ def unusual_spans(periods: Iterable[Row]) -> list[RangeS]:
 def has_bar(row: Row) -> bool:
     """Return whether a row gets a fault bar on charts.
 
-    Outages and faults get a bar. The exception is long-running conditions, which are tracked separately from health
-    incidents.
+    Some rules detect long-running conditions, which are tracked separately from health incidents. Their faults get no
+    bar. Outages and all other faults get one, regardless of their duration.
     """
     rule = None if row.fault is None else RULES.get(row.fault.cause)
     return is_fault_or_outage(row) and (rule is None or rule.incident_topic == HEALTH)

@@ -39,7 +39,13 @@ def rows_of_incident(record: IncidentRow) -> Iterator[Row]:
 
 
 def _fault_remarks(fault: Fault, incident: Incident, writes: str) -> str:
-    """Return the remarks that follow a fault row's headline, such as "It may have begun earlier.", or ""."""
+    """Return the remarks that follow a fault row's headline, such as "It may have begun earlier.", or "".
+
+    Args:
+        fault: The fault that the row describes.
+        incident: The incident that contains the fault.
+        writes: The incident's impact on writes, such as "Writes were slow.", or "".
+    """
     is_cut_off = fault.until_ns is not None and not fault.is_end_seen and _has_end(fault)
     if is_cut_off:
         remarks = END_UNKNOWN
@@ -219,7 +225,14 @@ def _outage_sentence(
 ) -> tuple[str, str]:
     """Describe an outage's effect on writes and the outage's cause.
 
-    Returns the row's headline and the text that follows it.
+    Args:
+        outage: The outage to describe.
+        incident: The incident that contains the outage.
+        causes: The faults to name as the cause, if any.
+        is_lasting: Whether the outage is ongoing, which selects the present tense.
+
+    Returns:
+        The row's headline, and the text that follows it, such as "there was no quorum without node2." or "".
     """
     what = _effect(outage, is_lasting=is_lasting)
     nodes = nodes_of(causes)

@@ -207,7 +207,10 @@ def _unquoted(value: str) -> str:
 
 
 def _as_phrase(text: str) -> str:
-    """Join words with hyphens so that they match as a phrase."""
+    """Turn a phrase into a single search term: `slow disk` becomes `slow-disk`.
+
+    Filters match hyphenated words as a phrase.
+    """
     return "-".join(text.split())
 
 

@@ -26,7 +26,7 @@ REPEAT_NS: Final = 300 * NS
 ELECTION_PAUSE_NS: Final = 30 * NS
 """Maximum interval between role changes in the same election: several times a typical election timeout."""
 _MAX_UNBUNDLED: Final = 100_000
-"""Row count beyond which collapsed repeats are no longer expanded into separate rows.
+"""Row count at which `unbundled` stops expanding bundles (rows that represent many repeats of an event).
 
 This is enough for a day of one error per second. The user can zoom in to see the rest.
 """
@@ -51,7 +51,7 @@ class RowGroup(NamedTuple):
 
 
 def unbundled(rows: Iterable[Row]) -> list[Row]:
-    """Expand collapsed repeats into one row per occurrence, newest first.
+    """Expand each bundle (a row that represents many repeats of an event) into one row per event, newest first.
 
     `rows` must be newest first. Once the result reaches the size limit (`_MAX_UNBUNDLED`), the remaining rows are added
     unexpanded.
@@ -74,8 +74,9 @@ def group_repeats(rows: Iterable[Row], zone: Zone, *, has_older: bool = False) -
         rows: Timeline rows in any order.
         zone: The time zone for formatting and for day boundaries. A group never spans two days.
         has_older: Whether the timeline has rows older than `rows`. If so, the oldest groups may be incomplete, and
-            their counts read “at least 3 times”. Groups of errors, unrecognized messages and snapshots never say “at
-            least”. To make their counts exact, add `Timeline.rest_of_groups` to `rows`.
+            their counts read “at least 3 times”. Groups of errors, unrecognized messages and snapshots are the
+            exception: they never say “at least”, so the caller must complete them by adding the result of
+            `Timeline.rest_of_groups` to `rows`.
 
     Returns:
         The groups, newest first. Every row is in exactly one group.

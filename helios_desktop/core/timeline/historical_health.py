@@ -147,7 +147,10 @@ def _lost_ids(members: Iterable[MemberHealth]) -> set[str]:
 
 
 def fault_phrases(faults: Sequence[Fault]) -> Iterator[str]:
-    """Yield one phrase per cause, in the past tense and without a full stop."""
+    """Group the faults by cause, and yield a phrase for each group, such as "node1 had a slow disk".
+
+    The phrases are in the past tense and have no full stop.
+    """
     for part in parts_by_cause(faults):
         nodes = nodes_of(part)
         first = part[0]
@@ -203,7 +206,16 @@ def _member(recorded: MemberHealth, problem_rows: Sequence[Row]) -> MemberHealth
 
 
 def _with_leader(health: ClusterHealth, row: Row | None, at_ns: int, latest: ClusterState) -> ClusterHealth:
-    """Clear the recorded leader if it was already gone at `at_ns` but the monitor had not yet noticed."""
+    """Return `health`, without its leader if that member was no longer leading at `at_ns`.
+
+    The monitor takes time to notice the loss of a leader, so the recorded leader can be stale.
+
+    Args:
+        health: The cluster health to correct.
+        row: The row of an outage that possibly covers `at_ns`, if any.
+        at_ns: The time to evaluate.
+        latest: The newest state, which supplies the history of recent leaders.
+    """
     outage = None if row is None else row.outage
     is_leaderless = outage is not None and outage.is_leaderless and not outage.had_leader
     leadership = leadership_at(latest, at_ns)

@@ -11,7 +11,12 @@ from helios_protocol.timestamps import NS
 
 
 class Statement(NamedTuple):
-    """A two-part message: an emphasized lead (`what`) and optional detail (`more`), joined by a space."""
+    """A two-part message, displayed with a space between the parts.
+
+    Attributes:
+        what: The emphasized main text, such as "Writes continued."
+        more: Further detail, or "".
+    """
 
     what: str
     more: str = ""

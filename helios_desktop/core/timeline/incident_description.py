@@ -183,10 +183,15 @@ def _latest_version(incident: Incident, state: ClusterState) -> Incident:
 
 
 def _has_own_duration(incident: Incident, parts: Sequence[Part]) -> bool:
-    """Return whether to show a duration after the title.
+    """Return whether to show a duration after the incident's title.
 
-    The duration is omitted if it appears elsewhere. The impact section gives an outage's duration, and the timeline
-    gives each fault's duration if there are several.
+    The duration is omitted for a cluster-wide outage, because the impact section gives it. It is omitted for several
+    groups of faults, because the timeline gives each fault's duration. It is also omitted if the title counts down to a
+    certificate's expiry, where it would be confusing.
+
+    Args:
+        incident: The incident being described.
+        parts: The incident's faults, grouped by cause.
     """
     is_outage = incident.outage is not None and not incident.nodes and incident.severity is Severity.CRITICAL
     return len(parts) <= 1 and not (is_outage or incident.is_countdown)
@@ -238,7 +243,14 @@ def _status(incident: Incident, *, is_open: bool) -> str:
 
 
 def _explanation(incident: Incident, main_faults: Part, rule: Rule, noun: str) -> str:
-    """Fill in the rule's explanation template for this incident."""
+    """Return an incident's explanation, by filling in the rule's template.
+
+    Args:
+        incident: The incident to explain.
+        main_faults: The main fault and the faults grouped with it. They supply the node names and details.
+        rule: The rule for the incident's main cause.
+        noun: The user-facing term for a cluster member: "node" or "member".
+    """
     nodes = nodes_of(main_faults)
     worst_fault = max(main_faults, key=lambda fault: fault.weight)
 

@@ -63,7 +63,7 @@ _INFERRED_STEPS: Final = INCIDENT_TYPES.union(
 
 
 class Position(NamedTuple):
-    """Sort key that orders rows by time, then by arrival."""
+    """Sort key that orders rows by time, then by event number (order of arrival), then by `Row.key`."""
 
     at_ns: EpochNs
     event: int
@@ -82,18 +82,18 @@ class Row(Struct, frozen=True, kw_only=True):
         type: The event type, or one of `fault`, `outage`, `pause`, `no_data`, `start` and `note`.
         severity: The severity level.
         nodes: The affected nodes. Empty for a cluster-wide row.
-        subject: The main part of the message.
-        rest: The secondary part of the message. May be empty.
+        subject: The main part of the display text, such as "node1 became leader,".
+        rest: The detail that follows `subject`, such as "term 5". May be empty.
         duration: The formatted duration, such as `4 min 2 s`, `> 20 s` or `0.9 to 1.3 s`. May be empty.
         duration_ns: The duration (a lower bound if it is uncertain), or None for a point in time.
-        is_lasting: Whether the period is ongoing.
-        is_new_leader: Whether the node became leader.
-        is_step_down: Whether the node gave up its leadership or candidacy.
+        is_lasting: Whether the row represents a period that is still ongoing.
+        is_new_leader: Whether the row reports that a node became leader.
+        is_step_down: Whether the row reports that a node gave up its leadership or candidacy.
         is_unread: Whether the row is an unrecognized message. If so, `subject` names the node and message type.
         term: The term of a role change, or None if unknown.
         is_loss: Whether the row is a fault that kept a member from participating in the cluster.
         end_ns: The latest possible end time, or None for a point in time, an ongoing period or an unknown end.
-        is_end_unknown: Whether the monitor missed the end.
+        is_end_unknown: Whether the monitor missed the end of the row's period.
         event: The event number to pass to `Timeline.event`, or None if the row has no event.
         observer: The server that reported the event, or "".
         incident: The incident to which `fault` or `outage` belongs.
@@ -132,13 +132,14 @@ class Row(Struct, frozen=True, kw_only=True):
 
     @property
     def count(self) -> int:
-        """Number of occurrences that this row represents, including bundled repeats."""
+        """Number of occurrences that this row represents: its own, plus the repeats that were collapsed into it."""
         return 1 + len(self.repeats) // _REPEAT.size
 
     def unbundled(self) -> Iterator["Row"]:
         """Expand this row and its `repeats` into one row per occurrence, oldest first.
 
-        For an unrecognized message, only the first row includes the message text.
+        Only the time and event number of a repeat are stored, so its text is copied from this row. The exception is an
+        unrecognized message, whose repeats show "…" in place of the message's content.
         """
         first = replace(self, repeats=b"")
         yield first
@@ -176,7 +177,10 @@ class Row(Struct, frozen=True, kw_only=True):
         return "unknown" if self.is_end_unknown else ""
 
     def covers(self, at_ns: EpochNs) -> bool:
-        """Return whether a time is within the row's duration."""
+        """Return whether `at_ns` lies between the row's start and its earliest possible end, inclusive.
+
+        An ongoing row covers any time from its start onwards.
+        """
         return self.at_ns <= at_ns and (self.is_lasting or at_ns <= self.until_ns)
 
     def overlaps(self, event_filter: EventFilter) -> bool:
@@ -192,7 +196,7 @@ class Row(Struct, frozen=True, kw_only=True):
             event_filter: The filter to apply.
             matcher: The `TextMatcher` for `event_filter`.
             event: The row's event, whose summary and raw message are searched too, or None to search only the row.
-            ending: Extra text to search: the label of the row's end time from `end_label`, such as "Back at".
+            ending: The label of the row's end time, such as "Back at" (see `end_label`). It is searched too.
 
         Raises:
             PatternError: The regular expression takes too long.
@@ -273,8 +277,9 @@ def kind_of(event_type: str, *, is_derived: bool) -> RowKind:
     The row is later demoted to a minor event if another row already reports the same fact.
 
     Args:
-        event_type: As in `Event.type`. An unknown type is `RowKind.OTHER`.
-        is_derived: Whether the event was inferred rather than reported by a server.
+        event_type: The event's type, such as `leader_change`. An unknown type maps to `RowKind.OTHER`.
+        is_derived: Whether the event was inferred rather than reported by a server. Some types, such as role
+            changes, count as minor events when they are inferred.
     """
     if event_type == "connection" or (is_derived and event_type in _INFERRED_STEPS):
         return RowKind.STEPS

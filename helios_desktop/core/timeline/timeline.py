@@ -37,8 +37,8 @@ class LiveUpdate:
     Attributes:
         events: New and updated events, as `(number, event)` pairs.
         start: The number of the first event in this monitoring run.
-        complete_from: Every event from this number up to `end` is in `events`. Earlier events may be missing.
-        end: The next event number.
+        complete_from: The event number from which `events` has no gaps, up to but excluding `end`.
+        end: The number that the log will assign to its next event.
         is_new_log: Whether this is the first update from this event log, so earlier event numbers no longer apply.
         state: The current cluster state.
         now_ns: The time of the update.
@@ -271,7 +271,8 @@ class Timeline:
     def rest_of_groups(self, query: Query, page: Sequence[Row], zone: Zone, *, is_backwards: bool) -> list[Row]:
         """Return the extra rows needed to complete a page's groups of repeated errors or snapshots.
 
-        A group can extend beyond the page. Pass the result to `group_repeats` together with the page.
+        `group_repeats` combines repeated rows into a group with a count. If a group extends beyond the page, that count
+        is too low. To make it exact, pass the extra rows to `group_repeats` together with the page.
 
         Args:
             query: The query that produced the page.
@@ -327,9 +328,10 @@ class Timeline:
         return sorted((row for row in self._unindexed_rows if row.incident is not None), key=attrgetter("position"))
 
     def lacks_events(self) -> bool:
-        """Return whether the file was saved with observations only, without their events.
+        """Return whether the file was saved with raw observations only, without the events derived from them.
 
-        If so, an empty timeline does not mean that nothing happened.
+        The timeline is built from events, so for such a file an empty timeline does not mean that nothing happened. The
+        result is always False for a live timeline.
         """
         return self._live is None and self._reader is not None and self._reader.lacks_events()
 
@@ -358,9 +360,14 @@ class Timeline:
     def _rows(
         self, query: Query, edge: Position | None, *, is_backwards: bool, like: Sequence[int] | None = None
     ) -> Iterator[Row]:
-        """Iterate over the matching rows after the position `edge`, or before it if `is_backwards`.
+        """Iterate over the rows that match a query, starting from a paging cursor.
 
-        If `like` lists event numbers, only repeats of those events are included.
+        Args:
+            query: The query to run.
+            edge: The position to continue from (exclusive), or None to include all rows.
+            is_backwards: Whether to go from newer to older rows.
+            like: Event numbers. If given, only rows that repeat one of these events are included, such as further
+                occurrences of the same error.
         """
         part = query.filter
         if edge is not None and is_backwards:
@@ -386,9 +393,14 @@ class Timeline:
     def _row_streams(
         self, query: Query, part: EventFilter, *, is_backwards: bool
     ) -> tuple[Iterator[Row], Iterator[Row]]:
-        """Return two sorted iterators: the matching rows from the event index, and the other matching rows.
+        """Return the rows that match a query as two sorted iterators, for the caller to merge.
 
-        The first iterator is limited to the time range of `part`.
+        The first yields rows from the event index. The second yields notes and derived rows, such as faults.
+
+        Args:
+            query: The query to run.
+            part: A filter with the part of the query's time range to read. It only limits the first iterator.
+            is_backwards: Whether to sort the newest row first.
         """
         others = self._other_rows(query.listed_kinds, query.filter)
         others.sort(key=attrgetter("position"), reverse=is_backwards)

@@ -17,10 +17,16 @@ QUERIES: Final[dict[str, str]] = {
 
 
 def build_command(template: str, state: ClusterState, nodes: Sequence[str], period: str) -> str:
-    """Build the shell command for a troubleshooting step from its template, targeting the first of `nodes`.
+    """Build the shell command for a troubleshooting step, or return "" if a placeholder has no value.
 
     A command that must run on the member's machine (its template starts with `ON_HOST`) is wrapped in `ssh`, unless the
     host is local, unknown or not shell-safe.
+
+    Args:
+        template: A command with placeholders, such as `{etcdctl} member list`, or a `ToolQuery` that names one.
+        state: Supplies the members' addresses and the etcdctl options.
+        nodes: The affected members, if any. The command targets the first one.
+        period: Shell-quoted journalctl options that select the incident's time range.
     """
     template = QUERIES.get(template, template)
     node = nodes[0] if nodes else ""
@@ -31,7 +37,11 @@ def build_command(template: str, state: ClusterState, nodes: Sequence[str], peri
 
 
 def _best_server(state: ClusterState, nodes: Sequence[str]) -> ObserverState:
-    """Choose the server that a command should query, preferring a healthy voter that is not the leader."""
+    """Choose the server that a suggested command should query.
+
+    A reachable, healthy voter is preferred. Among equals, the affected members (`nodes`) are avoided first, and then
+    the leader.
+    """
 
     def sort_key(observer: ObserverState) -> tuple[object, ...]:
         member = state.health.members.get(observer.node or "")

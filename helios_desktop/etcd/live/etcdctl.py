@@ -45,10 +45,14 @@ def with_user(access: ToolAccess, user: str) -> ToolAccess:
 
 
 def command_placeholders(capabilities: Capabilities, period: str) -> dict[str, str]:
-    """Return shell-quoted placeholder values for suggested commands.
+    """Return shell-quoted values for the placeholders in suggested commands, such as `{etcdctl}` and `{log}`.
 
-    The etcdctl options come from `capabilities`, which is untrusted. The result has no `etcdctl` entry if an option
-    fails validation or the endpoint is missing.
+    The result has no `etcdctl` entry if an option fails validation, the endpoint is missing, or the server was recorded
+    over SSH.
+
+    Args:
+        capabilities: Supplies the server's etcdctl options, which are untrusted.
+        period: Shell-quoted journalctl options that select the time range for `{log}`.
     """
     access = capabilities.tool or ToolAccess()
     programs = log_placeholders(access.options.get("cacert", ""), period)

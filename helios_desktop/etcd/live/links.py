@@ -95,7 +95,16 @@ def raft_bytes(scrape: Scrape, version: str) -> int:
 def next_round_trip(
     known: Sourced[PeerRoundTrip] | None, ms: float, observation: Observation
 ) -> Sourced[PeerRoundTrip]:
-    """Update a peer's round-trip time. Ignore repeated values, which etcd keeps publishing when a link is down."""
+    """Return a peer's round-trip time, updated with a newly scraped value.
+
+    An unchanged value is ignored, because etcd keeps publishing the last value when a link is down. A value that
+    arrives too soon after the previous update is ignored too (see `_SUCCESSIVE_NS`).
+
+    Args:
+        known: The previous result for this peer, or None for the first value.
+        ms: The scraped round-trip time, in milliseconds.
+        observation: The observation that contains the scraped metrics.
+    """
     if known is None:
         return Sourced(PeerRoundTrip(ms, 0, ms / _FIRST_SHARE, observation.received_ns), observation)
     passed_ns = observation.received_ns - known.at_ns

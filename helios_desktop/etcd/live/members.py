@@ -77,6 +77,11 @@ class MemberFinder:
         Once any member has responded at an advertised address, the other members' advertised addresses are assumed to
         work too. If none has responded, members are reached through the load balancer instead. Without a load balancer,
         the result is then empty.
+
+        Args:
+            listed: The member list that the server returned.
+            own_id: The ID of the member that responded at the server's address.
+            is_balancer: Whether the server's address is a load balancer or proxy.
         """
         if listed.members != self._listed:
             self._listed = listed.members

@@ -193,8 +193,14 @@ def scrape_of(
 ) -> Scrape:
     """Compute the gauges and counter increases to record from two consecutive `/metrics` responses.
 
-    The result has only gauges if `before` is None or if the member restarted in between. `now_s` is the time
-    on the member's clock, used to compute its uptime.
+    The result has only gauges if there is no previous response, or if the member restarted in between.
+
+    Args:
+        before: The previous response's metrics, or None.
+        after: The new response's metrics.
+        took_ms: The duration of the new request.
+        interval_ms: The time between the two responses.
+        now_s: The member's clock in seconds since the epoch, or None if unknown. Used to compute its uptime.
     """
     gauges = {
         name: _rounded(name, value)

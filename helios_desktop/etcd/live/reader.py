@@ -103,7 +103,14 @@ _ReadResult = tuple[EtcdReaderState, MemberReport] | None
 def read(
     memory: EtcdReaderState, report: MemberReport, observation: Observation, others: Sequence[EtcdReaderState]
 ) -> ParseResult[EtcdReaderState]:
-    """Apply an observation and return the updated reader state and report. Never raises on malformed input."""
+    """Apply an observation and return the updated reader state and report. Never raises on malformed input.
+
+    Args:
+        memory: The member's reader state before the observation.
+        report: The member's report before the observation.
+        observation: A response from the member, or a change in its connection or poll rate.
+        others: The reader states of the other members, whose member lists help to resolve IDs to names.
+    """
     if observation.kind is Kind.CONNECTION:
         return _read_connection(memory, report, observation)
     if observation.source == POLL_RATE and (change := parse(ConnectionChange, observation.text)):

@@ -120,7 +120,7 @@ class EtcdSession:
         self._now_ns = options.now_ns
         self._poll_rate = options.poll_rate
         self._slowdown = options.poll_rate.reported_slowdown
-        """The polling slowdown last announced to the reducer."""
+        """The polling interval multiplier that was last reported to the monitor."""
 
         self._epoch = options.epoch
         self._phase = Phase.IDLE
@@ -241,6 +241,10 @@ class EtcdSession:
 
         The change is emitted as an observation, so that a longer interval is not mistaken for an overdue response.
         Polls are aligned across members, so that their log indices can be compared.
+
+        Args:
+            period_ns: The polling interval at the full poll rate.
+            offset_ns: The poll's delay relative to the aligned schedule.
         """
         if self._slowdown != self._poll_rate.reported_slowdown:
             self._slowdown = self._poll_rate.reported_slowdown
@@ -322,9 +326,13 @@ class EtcdSession:
             self._observe(CERTIFICATE, await self._certificate.read_if_due(link.connector))
 
     async def _confirm_earlier_member(self, link: _Link) -> None:
-        """Verify that the same member is still at this address, and raise `CallError` if not.
+        """Before a login, verify that this address still belongs to the member that was last seen there.
 
-        This uses the metrics, which are the only data available without a login.
+        The check uses the metrics, which are the only data available without a login. It is skipped if there is no
+        earlier identity to confirm.
+
+        Raises:
+            CallError: No metrics with that member's ID can be read.
         """
         if self._earlier is None:
             return
@@ -465,7 +473,11 @@ class EtcdSession:
         return await self._read_members(link, status)
 
     async def _read_members(self, link: _Link, status: StatusResponse | None) -> str:
-        """Return the member list if it has changed, otherwise ""."""
+        """Fetch the member list if it may be stale, and return it as JSON if the members have changed.
+
+        Return "" if the list is unchanged or was not fetched. `status` is the member's latest status, if available,
+        and is used to detect a stale list.
+        """
         if status is not None and status.is_learner:
             return ""  # a learner refuses this call
 

@@ -14,9 +14,10 @@ MIN_STALL_NS: Final = 7 * NS // 2
 The value is two 2 s scrape intervals, minus 0.5 s to allow for jitter.
 """
 PROMPT_MS: Final = 1_000
-"""Response delay limit for measurements that are used to detect a hung disk or blocked traffic.
+"""Response delay below which a member counts as responding promptly.
 
-Slower measurements are ignored, because the member's whole process might have been paused instead.
+A paused process looks as inactive as one with a hung disk or blocked traffic, but it also responds late. Only
+measurements with a prompt response are therefore used to detect those two faults.
 """
 NEARLY_FULL: Final = 0.8
 """Fraction of the quota at which a database counts as nearly full.
@@ -31,7 +32,11 @@ def measured_members(context: RuleContext) -> Iterable[tuple[str, MemberReport]]
 
 
 def streak(report: MemberReport, holds: Callable[[Measurement], object]) -> list[Measurement]:
-    """Return the trailing run of measurements that have counter data and satisfy `holds`, oldest first."""
+    """Return a member's latest consecutive measurements that satisfy the predicate `holds`, oldest first.
+
+    A measurement without counter data also breaks the streak. The result is empty if the newest measurement does not
+    qualify.
+    """
     return list(
         takewhile(
             lambda measurement: measurement.since_ns is not None and holds(measurement), reversed(report.measurements)
@@ -45,7 +50,11 @@ def start_ns(measurements: Sequence[Measurement]) -> int:
 
 
 def is_sustained(context: RuleContext, measurements: Sequence[Measurement]) -> bool:
-    """Return whether consecutive measurements span at least two scrape intervals."""
+    """Return whether consecutive measurements cover enough time for a symptom in them to count as sustained.
+
+    The minimum is `MIN_STALL_NS`, scaled up if polling has been slowed down, so it is always about two scrape
+    intervals.
+    """
     return bool(measurements) and measurements[-1].at_ns - start_ns(measurements) >= context.evidence.scale_duration(
         MIN_STALL_NS
     )
@@ -68,8 +77,10 @@ def stalled_measurements(context: RuleContext, report: MemberReport) -> list[Mea
 def blocked_sending(context: RuleContext, node: str, report: MemberReport) -> list[Measurement]:
     """Return the latest consecutive measurements in which a member's outgoing traffic was blocked.
 
-    A member with a hung disk also sends no Raft messages, but its peers still receive its link heartbeats. To rule out
-    a hung disk, the result is empty unless every peer reports more missing links than this member does.
+    Such a member responds promptly to the monitor, but sends no Raft messages. A member with a hung disk looks the
+    same, except that it still sends keepalive heartbeats, so its peers count their links to it as working. To rule out
+    a hung disk, the result is empty unless every peer with current metrics reports more missing links than this member
+    does.
     """
     missing = [context.evidence.missing_links(peer) for peer, _report in measured_members(context) if peer != node]
     if report.measurements[-1].links is None or min(missing, default=0) <= context.evidence.missing_links(node):
@@ -103,6 +114,11 @@ def quota_share(report: MemberReport) -> float | None:
 
 
 def per_second(report: MemberReport, count: Callable[[Measurement], int]) -> float | None:
-    """Return a counter's per-second rate in the latest measurement, or None if there is no counter data."""
+    """Return a counter's per-second rate in the latest measurement, or None if there is no counter data.
+
+    Args:
+        report: The member's report, with at least one measurement.
+        count: A function that reads the counter's increase from a measurement, such as the number of late heartbeats.
+    """
     last = report.measurements[-1]
     return None if last.since_ns is None else count(last) * NS / max(NS // 2, last.at_ns - last.since_ns)

@@ -10,7 +10,13 @@ _PARTS: Final = 3  # the fewest parts that distinguish steady growth from a sing
 
 
 class SteadyGrowth(NamedTuple):
-    """A period of steady growth between two samples. `per_ns` is the lowest growth rate within it."""
+    """A period in which a quantity, such as the database size, grew steadily.
+
+    Attributes:
+        first: The first sample of the period.
+        last: The last sample of the period.
+        per_ns: The lowest growth rate from one third of the period to the next, in the quantity's unit per nanosecond.
+    """
 
     first: Usage
     last: Usage
@@ -18,10 +24,18 @@ class SteadyGrowth(NamedTuple):
 
 
 def steady_growth(trend: Sequence[Usage], value: Callable[[Usage], int | None], span_ns: int) -> SteadyGrowth | None:
-    """Return the growth over the last `span_ns`, or None if it is not steady or the samples do not cover that time.
+    """Check whether a quantity, such as the database size, has grown steadily over a recent period.
 
     The period is split into three equal parts. Growth is steady if each part has a higher minimum and a higher maximum
     than the part before it.
+
+    Args:
+        trend: A member's resource usage samples, oldest first.
+        value: A function that reads the quantity from a sample. Samples for which it returns None are skipped.
+        span_ns: The length of the period, which ends at the latest sample.
+
+    Returns:
+        The growth, or None if it is not steady or the samples do not cover the period.
     """
     if not trend or trend[-1].at_ns - trend[0].at_ns < span_ns:
         return None

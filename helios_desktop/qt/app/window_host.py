@@ -133,7 +133,7 @@ class WindowHost:
 
         Args:
             path: The recording or journal.
-            reanalyzes: Whether to reanalyze the recorded messages.
+            reanalyzes: Whether to reanalyze a copy of the recording with the current rules.
 
         Raises:
             RecordingError: The file cannot be read.

@@ -208,7 +208,8 @@ def _draw_marked(
 ) -> float:
     """Draw partly bold text, and return the x position where it ends.
 
-    `bold` contains the indices of the bold characters. The text is truncated at the x position `right`.
+    `bold` contains the indices of the bold characters. The text starts at the x position `left`, is truncated at
+    `right`, and is vertically centred on `middle`.
     """
     begin = 0
     for end in range(1, len(text) + 1):

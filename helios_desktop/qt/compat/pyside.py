@@ -12,9 +12,9 @@ from PySide6.QtGui import QTextBlockFormat, QTextCursor, QTextDocument
 from PySide6.QtWidgets import QWidget
 
 _GC_BUSY_MS: Final = 200
-"""Interval until the next check after a garbage collection."""
+"""Delay before checking the garbage collection thresholds again, if the last check triggered a collection."""
 _GC_IDLE_MS: Final = 1_000
-"""Interval between checks while there is little garbage."""
+"""Delay before checking the garbage collection thresholds again, if the last check triggered no collection."""
 _GROWTH: Final = 1.25
 """Factor by which the object count must grow before another full collection runs.
 

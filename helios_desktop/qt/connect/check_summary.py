@@ -289,8 +289,13 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
 def _failure_detail(check: ClusterCheck, failure: CheckResult, reason: str) -> str:
     """Return the explanation of a failed connection test.
 
-    If `failure` affects only some servers, they are named, unless the cause is rejected credentials. Servers that
-    failed for another reason are listed separately.
+    If `failure` affects only some servers, they are named, unless the cause is rejected credentials. Servers whose
+    failure has a different cause are listed separately.
+
+    Args:
+        check: The completed test.
+        failure: The failed step to explain.
+        reason: The failure's reason text without its `host:port` prefix, or "".
     """
     if not failure.title:
         detail = failure.text

@@ -170,10 +170,14 @@ class ConnectController:
         self._start(partial(self._log_in, config), can_wait=True)
 
     def request_approval(self, cluster: OpenCluster, new_addresses: Sequence[Address] = ()) -> None:
-        """Ask the user to approve a cluster's new hosts, then connect to them. Does not block.
+        """Ask for permission to send a cluster's password or token to unapproved hosts, then connect to them.
 
-        This covers the cluster's unapproved hosts and `new_addresses`. The prompt appears only if a password or token
-        would be sent to an unapproved host. If the user declines, nothing changes. `new_addresses` are not saved.
+        The prompt is skipped if no secret would be sent to an unapproved host. If the user declines, nothing changes.
+        Does not block.
+
+        Args:
+            cluster: The open cluster, whose own addresses may include unapproved hosts.
+            new_addresses: Additional addresses to connect to. They are not saved.
         """
         self._start(partial(self._approve, cluster, new_addresses), can_wait=True)
 
@@ -394,7 +398,10 @@ class ConnectController:
         stored_credentials: StoredCredentials | None = None,
         connects: bool = True,
     ) -> ConnectResult | None:
-        """Show the Connect dialog and return its result, or None if it was cancelled."""
+        """Show the Connect dialog and return its result, or None if it was cancelled.
+
+        `known` prefills the form, and `reason` is a warning shown above it. See `ConnectDialog` for the other options.
+        """
         if known is not None:
             self._store.pin_legacy_scope(self._saved_cluster_by_id(known.id) or known)
 

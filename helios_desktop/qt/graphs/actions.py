@@ -200,9 +200,14 @@ class GraphActions:
         self._with_table(graph, "\t", lambda make_table: self._panel.tasks.start(copy(make_table)))
 
     def _with_table(self, graph: GraphRow, separator: str, use: Callable[[Callable[[], str]], object]) -> None:
-        """Call `use` with a function that formats the graph's data as a table.
+        """Prepare an export of the graph's visible samples, and pass it to `use`.
 
         If the visible range is still loading, the call is deferred until loading finishes.
+
+        Args:
+            graph: The graph to export.
+            separator: The column separator, such as "," for CSV.
+            use: Called with a function that returns the table as text. That function can run in a worker thread.
         """
         if self._panel.is_loading:
             has_gone_back = self._panel.view.navigator.begin_loading()

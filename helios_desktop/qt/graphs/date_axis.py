@@ -76,7 +76,11 @@ class DateAxis(pg.AxisItem):
         invalidate_axis(self)
 
     def tickValues(self, first_s: float, last_s: float, size: float) -> Any:
-        """Return one level of ticks, in seconds since the epoch."""
+        """Compute the ticks and their labels for an axis that is `size` pixels long.
+
+        pyqtgraph expects one (spacing, positions) pair per tick level, such as major and minor. This axis has only
+        major ticks, so the returned list has one pair. Positions are in seconds since the epoch.
+        """
         spacing_s = (last_s - first_s) * self._tick_spacing_px / max(size, self._tick_spacing_px)
         self._labels = time_ticks(
             start_s=first_s, end_s=last_s, spacing_s=spacing_s, zone=self._times, now_s=self._now_s

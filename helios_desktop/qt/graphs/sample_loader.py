@@ -102,12 +102,13 @@ class SampleLoader:
         self.is_loading = False
 
     def _load(self, since_ns: int, until_ns: int, end_ns: int = _NO_END) -> None:
-        """Load this time range, unless it is already loaded or loading.
+        """Start loading the samples for a time range, unless they are already loaded or loading.
 
         Args:
-            since_ns: The start of the range.
-            until_ns: The end of the range.
-            end_ns: The current time if the file is still growing. Later data cannot be loaded yet.
+            since_ns: The start of the requested range.
+            until_ns: The end of the requested range.
+            end_ns: The current time, for a journal that is still being written. The range is clamped to it, because
+                later samples do not exist yet. Omit it for a recording.
         """
         if self._path is None:
             return

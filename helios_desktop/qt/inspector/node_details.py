@@ -55,7 +55,10 @@ from helios_system.tasks import LatestTask, Tasks
 
 MAX_HISTORY: Final = 5
 _TEST_S: Final = 1.0
-"""Time that *Test connection* waits for other message types after the first status message."""
+"""Duration of the *Test connection* step that counts a gateway's messages by type.
+
+The step starts after the gateway's first status message.
+"""
 _MAX_METRICS: Final = 128
 """Maximum number of metrics to list. A longer list is too slow to lay out every second."""
 

@@ -21,7 +21,13 @@ class Quote(NamedTuple):
 
 
 def quotes_about(node: str, state: ClusterState, time_text: Callable[[EpochNs], str]) -> Iterator[Quote]:
-    """Yield the node's latest self-report, followed by its peers' current reports about it."""
+    """Yield the node's latest self-report, followed by its peers' current reports about it.
+
+    Args:
+        node: The ID of the node that the reports are about.
+        state: The cluster state that contains the reports.
+        time_text: Formats the time of a peer's last contact with the node, for use in a quote's text.
+    """
     evidence = Evidence(state)
     observer = evidence.observers.get(node)
     if observer is not None and (text := _own_text(observer)):

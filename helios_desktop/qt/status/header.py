@@ -504,7 +504,11 @@ def _connection_headline(
 
 
 def _at_last_report(state: ClusterState, times: TimeStyle) -> str:
-    """Describe the cluster's critical state as of its last report."""
+    """Return the headline's detail text for a cluster whose health became unknown during a critical incident.
+
+    The text gives the time of the last report from any server, and describes the outage if one was still ongoing.
+    Without an outage, it reads "The cluster was critical at the last report, 03:12:09."
+    """
     reported_ns = max(observer.report.reported_ns for observer in state.observers.values())
     at = row_time_text(reported_ns, state.now_ns, clock_style(times))
     outage = state.outages[-1] if state.outages else None

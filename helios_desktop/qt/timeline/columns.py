@@ -29,9 +29,15 @@ class Columns(NamedTuple):
 
 
 def fit_columns(view: ViewContext, width: int, font_px: int) -> Columns:
-    """Compute the column widths for a list. If space is short, drop the type column and then the node column.
+    """Compute the widths of the enlarged timeline's time, node and type columns.
 
-    The widths do not depend on the rows, so the layout stays stable as rows arrive.
+    If too little space remains for the event text, the type column is dropped, and then the node column. The widths do
+    not depend on the rows, so the layout stays stable as rows arrive.
+
+    Args:
+        view: Supplies the node names and the monospace font.
+        width: The width of the timeline, in pixels.
+        font_px: The font size of the time and node columns.
     """
     names = [f"10 {view.latest.noun}s", *map(view.names.of, view.latest.nodes)]
     name_px = ceil(max(measure_text(name, font_px) for name in names))
@@ -64,7 +70,7 @@ class ColumnTitles(QFrame):
         self.hide()
 
     def show_columns(self, columns: Columns, noun: str) -> None:
-        """Align the titles with their columns. `noun` is the cluster's term for a node."""
+        """Align the titles with their columns. `noun` is the title of the node column: "node", or "member" for etcd."""
         self._node.setText(noun.capitalize())
         for title, width in zip((self._time, self._node, self._type), columns, strict=True):
             title.setFixedWidth(width)

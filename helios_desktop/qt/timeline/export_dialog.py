@@ -328,7 +328,7 @@ def _scope_text(query: Query, view: ViewContext) -> str:
 
 
 def _as_table(lines: Sequence[str]) -> str:
-    """Format the preview columns of CSV lines as an aligned table."""
+    """Format CSV data lines as an aligned text table for the preview, keeping only the columns in `_COLUMNS`."""
     rows = csv.DictReader([csv_header(), *lines])
     body = [[row[name] for name in _COLUMNS] for row in rows]
     table = [list(_COLUMNS), *body]

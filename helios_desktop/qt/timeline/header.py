@@ -73,7 +73,7 @@ class _FilterField(QLineEdit):
 
 
 class TimelineHeader(QWidget):
-    """The chips, filter field and buttons above the timeline.
+    """The chips, search field and buttons above the timeline.
 
     If the field does not fit beside the chips, a button opens it on a second line.
 
@@ -312,7 +312,7 @@ class TimelineHeader(QWidget):
         self.enlarge.setAccessibleName(f"{label} the timeline")
 
     def _place_field(self) -> None:
-        """Put the filter field beside the chips if it fits there, and otherwise on the second line."""
+        """Put the search field beside the chips if it fits there, and otherwise on the second line."""
         parts = self._title, self.selection, self.newer, self.unseen_button, self.enlarge, self.export, self.more_graphs
         used_px = self.chips.full_width + sum(part.sizeHint().width() for part in parts if not part.isHidden())
         free_px = self.width() - OUTDENT - MARGIN - used_px
@@ -333,7 +333,7 @@ class TimelineHeader(QWidget):
         self.search_button.setVisible(not is_inline)
 
     def event(self, event: QEvent) -> bool:
-        """Reposition the filter field when its neighbours change, except while the user is editing it."""
+        """Reposition the search field when its neighbours change, except while the user is editing it."""
         if event.type() is QEvent.Type.LayoutRequest and not self.search.hasFocus():
             self._place_field()
         return super().event(event)

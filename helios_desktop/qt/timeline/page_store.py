@@ -129,7 +129,11 @@ class PageStore(QObject):
     # Current page
 
     def may_lack(self, at_ns: EpochNs) -> bool:
-        """Return whether rows at `at_ns` may be missing from the loaded page."""
+        """Return whether the timeline could have rows at `at_ns` that are not in the loaded page.
+
+        This is the case from the page's newest row onwards, and from its oldest row backwards if older rows exist.
+        Always True if the page is empty or invalidated.
+        """
         rows = self.page.rows
         if not self.is_valid or not rows:
             return True

@@ -210,7 +210,10 @@ def _set_text(label: QLabel, text: str) -> None:
 
 
 def _layout_size(label: QLabel) -> tuple[int, int, int]:
-    """Return the label dimensions that affect its parent layout."""
+    """Return the label's preferred width, preferred height and minimum width, which affect its parent layout.
+
+    The preferred width is 0 if the label's size policy makes the layout ignore it.
+    """
     hint = label.sizeHint()
     minimum = label.minimumSizeHint()
     is_any_width = label.sizePolicy().horizontalPolicy() is QSizePolicy.Policy.Ignored

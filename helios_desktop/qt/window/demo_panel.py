@@ -317,7 +317,16 @@ class DemoPanel(QWidget):
         *,
         half: Literal["left", "right"] | None = None,
     ) -> None:
-        """Add a button that spans a full row, or its left or right `half`."""
+        """Add a button to the bottom of the grid.
+
+        Args:
+            key: The button's key in `buttons`.
+            text: The button text.
+            run: Called when the button is clicked.
+            tip: The tooltip.
+            half: "left" starts a new row and fills its left half. "right" fills the right half of the last row. None
+                adds a full-width row.
+        """
         button = FaultButton(run)
         button.show_state(text)
         button.setToolTip(tip)

@@ -13,8 +13,8 @@ _INNER_MARGIN_PX: Final = 6
 class GatewayField(QLineEdit):
     """An address field that is prefilled with suggestions until the user edits it.
 
-    Suggestions derive from untrusted server input, and accepting them sends the password to those hosts. The field
-    therefore omits any suggestion that would not be fully visible at its current width.
+    Suggestions derive from untrusted server input, and accepting them sends the password to those hosts. The user must
+    be able to check every host, so the field omits any suggestion that would not be fully visible at its current width.
     """
 
     def __init__(self) -> None:

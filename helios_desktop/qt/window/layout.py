@@ -132,9 +132,14 @@ def extra_spacing(height: int) -> int:
 
 
 def default_graphs_px(available_px: int, dimensions: Dimensions) -> int:
-    """Return the part of the available height that is allocated to graphs by default.
+    """Return the default total height of the graphs in pixels, including their titles and the time axis.
 
-    The result is independent of the graph count, so that adding a graph does not move the list of additional graphs.
+    The height does not depend on how many graphs are shown, so that adding a graph does not move the *More graphs*
+    list.
+
+    Args:
+        available_px: The height below the swimlanes for graphs and timeline together.
+        dimensions: Supplies the height of a timeline row.
     """
     return graphs_px(*share_height(available_px, DEFAULT_GRAPH_COUNT, dimensions))
 
@@ -142,8 +147,12 @@ def default_graphs_px(available_px: int, dimensions: Dimensions) -> int:
 def default_heights(available_px: int, wanted: int, dimensions: Dimensions) -> Heights:
     """Return the number and height of the graphs that fit in the graph pane at its default size.
 
-    At most `wanted` graphs are shown. The first plot may be shorter than its usual minimum if that makes space for
-    another graph.
+    The first plot is allowed to be shorter than its usual minimum if that makes space for another graph.
+
+    Args:
+        available_px: The height below the swimlanes for graphs and timeline together.
+        wanted: The maximum number of graphs.
+        dimensions: Supplies the height of a timeline row.
     """
     total_px = default_graphs_px(available_px, dimensions)
     heights = fit_graphs(total_px, wanted)

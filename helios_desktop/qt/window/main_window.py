@@ -382,7 +382,12 @@ class MainWindow(QMainWindow):
         self.throttle.refresh()
 
     def _names_for(self, setting: tuple[str, ...]) -> Mapping[str, str]:
-        """Return the allowed keys of a table-valued setting, mapped to their display names."""
+        """Return the allowed keys and their display names for a setting whose value is a table.
+
+        Args:
+            setting: The setting's path. For `("alerts", "clusters")`, the result maps each saved cluster's ID to its
+                name. For any other setting, the result is empty.
+        """
         clusters = self.clusters.saved if setting == ("alerts", "clusters") else ()
         return {saved_cluster.id: saved_cluster.name for saved_cluster in clusters}
 

@@ -85,7 +85,16 @@ class _WorstIncident(NamedTuple):
 
 
 def _worst(incidents: Sequence[Incident]) -> _WorstIncident:
-    """Return the headline, total outage duration and worst incident title. Fields that do not apply are empty."""
+    """Return the phrases that describe a recording's outages and its worst incident.
+
+    The worst incident is the most severe, with ties broken by duration. Only harmful outages count.
+
+    The headline normally gives the effect and number of the outages, and `outage_length` their total duration. If that
+    total is too short to notice, or the worst incident is critical but has no outage, the headline is the incident's
+    title and `outage_length` is empty.
+
+    All fields are empty if there is no outage and no incident of at least warning severity.
+    """
     worst = max(
         incidents, key=lambda incident: (incident.severity, incident.active_ns - incident.since_ns), default=None
     )

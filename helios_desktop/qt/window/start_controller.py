@@ -40,7 +40,8 @@ class StartController:
         settings: Stores the recent recordings.
         tasks: Task group for file and keyring operations.
         show_error: Shows an error message to the user.
-        list_saved_clusters: Called after the saved clusters or the view's source have changed.
+        list_saved_clusters: Reloads the list of saved clusters. Called after the saved clusters or the view's source
+            have changed.
     """
 
     def __init__(

@@ -291,7 +291,10 @@ def _rejected_text(cause: Cause) -> str:
 
 
 def recording_text(source: ClusterSource) -> str:
-    """Describe the recording's size and location, or the reason nothing is being recorded."""
+    """Return the source's recording status for display.
+
+    The result is `<size> recorded in <path>`, `Opening <path>`, `Not recording: <problem>` or `Nothing is recorded.`
+    """
     status = source.recording
     path = source.recording_path
     if status is None or path is None:

@@ -39,11 +39,12 @@ def ongoing_colour(symbol: str, theme: Theme) -> QColor:
 def origin_text(event: Event, server: str) -> str:
     """Describe how an event was inferred or confirmed.
 
-    Return "" if a server reported the event and there is no further evidence.
+    For example: "Inferred from 3 messages; not reported by any gateway." Return "" if a server reported the event and
+    there is no further evidence.
 
     Args:
         event: The event with its evidence.
-        server: The noun for a server of this source, such as "gateway" or "member".
+        server: The word to use for a server in the sentence, such as "gateway" or "member".
     """
     if not event.evidence:
         return ""
@@ -70,7 +71,11 @@ def happened_text(event: Event, style: TimeStyle) -> str:
 
 
 def evidence_text(observation: Observation) -> str:
-    """Return a short label for an observation: its message type, its REST or log source, or a generic description."""
+    """Return a short label for an observation that is shown as evidence for an event.
+
+    A received message is labelled with its type, and a REST response or log entry with its source. Other observations
+    have a fixed label, such as "no message until then" for a clock tick.
+    """
     match observation.kind:
         case Kind.FRAME:
             return read_frame(observation.text).type or "message"

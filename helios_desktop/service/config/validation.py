@@ -106,7 +106,15 @@ def _server_problems(loaded: LoadedConfig) -> Iterator[_Problem]:
 def _site_problems(
     name: str, entries: tuple[str, ...], normalize: Callable[[str], str], noun: str, loaded: LoadedConfig
 ) -> Iterator[_Problem]:
-    """Yield a problem for each host or origin that is not in canonical form, since it would never match a request."""
+    """Yield a problem for each host or origin that is not in canonical form, since it would never match a request.
+
+    Args:
+        name: The key in the [server] section, such as "allowed_hosts".
+        entries: The hosts or origins listed under that key. Wildcards are reported as unsupported.
+        normalize: Returns an entry's canonical form. An empty result or a `ValueError` marks the entry as invalid.
+        noun: The term for an entry in error messages, such as "host name".
+        loaded: The configuration, used to name the key in error messages.
+    """
     key = "server", name
     for entry in entries:
         try:

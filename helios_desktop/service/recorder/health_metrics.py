@@ -103,9 +103,14 @@ def _ongoing_causes(incident: Incident) -> dict[str, Severity]:
 
 
 def _state_set(name: str, present: StrEnum, **labels: str) -> Iterator[_Sample]:
-    """Encode an enum value as one sample per enum member: 1 for `present` and 0 for the others.
+    """Encode an enum value as one sample per enum member: 1 for the current member and 0 for the others.
 
-    The "unknown" member has no sample. If `present` is "unknown", nothing is yielded.
+    The "unknown" member has no sample.
+
+    Args:
+        name: The metric name.
+        present: The current member. If it is "unknown", nothing is yielded.
+        **labels: Labels for every sample. A `state` label with the member's value is added.
     """
     for state in type(present):
         if "unknown" not in (state, present):

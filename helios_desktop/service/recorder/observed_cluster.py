@@ -129,7 +129,12 @@ class _ObservationStream(Stream):
         return StreamMessage(self, "checkpoint", self._checkpoint())
 
     def needed_update(self, protocol: str, /) -> str:
-        """Return the app version to upgrade to if the client is too old for this stream, otherwise ""."""
+        """Return "Helios Desktop VERSION", naming this recorder's version, if the client must upgrade, otherwise "".
+
+        Args:
+            protocol: The client's WebSocket subprotocol, such as "helios-observations-35". The number is the client's
+                reducer version, which must not be lower than this recorder's.
+        """
         return f"Helios Desktop {program_version()}" if fold_version_of(protocol) < fold_version_of(PROTOCOL) else ""
 
 

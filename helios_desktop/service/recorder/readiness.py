@@ -12,7 +12,7 @@ class Check(StrEnum):
     """A readiness check for a real cluster. The values are used in `/readyz?exclude=` and in metric names.
 
     Attributes:
-        OBSERVING: The gateway knows the cluster's current state.
+        OBSERVING: The recorder knows the cluster's current state.
         RECORDING: The journal is being written.
         DELIVERING: Alerts can be delivered.
         SHARING: NATS can be used to coordinate with other recorders.

@@ -289,7 +289,13 @@ class _RejectedConnection(asyncio.Protocol):
 
 
 def _raw_response(status: int, message: str, fields: str = "") -> bytes:
-    """Build a raw plain-text HTTP response, for rejecting a connection before its request is parsed."""
+    """Build a raw plain-text HTTP response, for rejecting a connection before its request is parsed.
+
+    Args:
+        status: The HTTP status.
+        message: The body, in ASCII. A newline is appended.
+        fields: Additional header lines, each terminated by CRLF.
+    """
     return (
         f"HTTP/1.1 {status} {HTTPStatus(status).phrase}\r\nServer: helios-gateway\r\nConnection: close\r\n"
         f"Content-Type: text/plain; charset=utf-8\r\nX-Content-Type-Options: nosniff\r\n"

@@ -18,16 +18,17 @@ from helios_gateway.admission.rejection_log import RejectionLog
 from helios_protocol.endpoints import LoginResponse
 
 _MAX_CONCURRENT_LOGINS: Final = 2
-"""Maximum number of concurrent logins per queue.
+"""Maximum number of concurrent logins in each of the two queues, for known and for new addresses.
 
 This matches the number of hashing threads. Further attempts wait, and are checked against the limits again when their
 turn comes. Sending guesses in parallel therefore does not bypass the backoff.
 """
 _MAX_GUESSING_ADDRESSES: Final = 20
-"""A user's budget of failed logins, as a multiple of the failures allowed per address before backoff.
+"""Multiplier for a user's budget of failed logins from new addresses, which limits distributed password guessing.
 
-This limits distributed password guessing. All addresses that are not known for the user (see `LoginThrottle`) share the
-budget, and the user's logins from them are throttled once it is exhausted.
+Each address is allowed a few failures before its backoff starts (`Limits.login_free`). A user's budget is that
+allowance times this multiplier. All addresses that are not known for the user (see `LoginThrottle`) share the budget.
+Once it is exhausted, the user's logins from these addresses are throttled.
 """
 _SUSPECT_S: Final = 86_400.0
 """Time for which an address is considered suspect after a failed login.

@@ -18,7 +18,13 @@ VERSION: Final = "1.0.0"
 
 
 def add_document_routes(router: web.UrlDispatcher, *, is_simulated: bool) -> None:
-    """Add `/openapi.json` and `/asyncapi.json`. They need no token, because nothing in them is confidential."""
+    """Add `/openapi.json` and `/asyncapi.json`. They need no token, because nothing in them is confidential.
+
+    Args:
+        router: The router to add the routes to.
+        is_simulated: Whether the cluster is simulated. If True, both documents set `x-simulated` in their `info`
+            section.
+    """
 
     async def openapi(request: web.Request) -> web.StreamResponse:
         """Serve the OpenAPI document, filtered to this cluster's routes. Real clusters have no `/admin` routes."""

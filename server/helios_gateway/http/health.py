@@ -53,7 +53,7 @@ class GatewayHealth:
         return not self.has_failed and asyncio.get_running_loop().time() - last_tick_s <= STALL_TIMEOUT_S
 
     def report(self, _excluded: Container[str] = (), _has_details: bool = True, /) -> tuple[bool, list[str]]:
-        """Return whether the gateway is ready, and one line per problem.
+        """Return whether the gateway is ready, and one line per problem, such as "No node of the cluster is running".
 
         Args:
             _excluded: For subclasses: the names of the checks to ignore.

@@ -139,8 +139,12 @@ class LoginRoutes:
 async def read_body(request: web.Request, timeout_s: float) -> bytes:
     """Read the request body, enforcing size and time limits.
 
-    The client gets 408 if the body does not arrive in time, 413 if it is too large or has too many chunks, and 400 if
-    it is not valid. These responses close the connection.
+    The gateway's middleware turns each exception below into an error response that closes the connection.
+
+    Raises:
+        web.HTTPRequestTimeout: The whole body did not arrive within `timeout_s` (408).
+        web.HTTPRequestEntityTooLarge: The body is too large or has too many chunks (413).
+        web.HTTPBadRequest: The chunked encoding or a TLS record is invalid, or the client has disconnected (400).
     """
     if not request.body_exists:
         # WORKAROUND(aiohttp 3.14): all empty bodies share one reader, whose chunk iterator only terminates once.

@@ -71,7 +71,7 @@ class Gauges:
     """Current values for `/metrics`.
 
     Attributes:
-        sockets: The number of open sockets, by monitored node (`CLUSTER/NODE` with several clusters).
+        sockets: The number of open WebSockets, by monitored node (`CLUSTER/NODE` with several clusters).
         connections: The number of open connections of any kind.
         running: Whether each simulated node is running, with keys as in `sockets`.
         is_ready: Whether `/readyz` reports success.

@@ -92,7 +92,13 @@ class MessageConverter:
         return Latency(aggregated, peers or None) if aggregated or peers else None
 
     def _convert_each(self, convert: Callable[[str, object], Stats], subject: str, data: object) -> dict[str, Stats]:
-        """Convert the statistics of each RPC or peer, skipping missing and invalid entries."""
+        """Convert the latency statistics of each RPC type or peer, skipping missing and invalid values.
+
+        Args:
+            convert: Converts the statistics of one RPC type or peer.
+            subject: The name of the data in warnings and errors, such as "latency".
+            data: The user-supplied statistics by RPC type or peer name, or None.
+        """
         measured = {}
         for name, given in _mapping(data or {}, subject).items():
             if given is not None and (stats := self._or_none(convert, f"{subject} of {name!r}", given)):
@@ -109,7 +115,16 @@ class MessageConverter:
         return metrics or None
 
     def _entries(self, name: str, given: object) -> dict[str, Any]:
-        """Return the message entries for one metric, or for a list of metrics with different labels."""
+        """Convert one user-supplied metric to its part of a `custom_metrics` payload.
+
+        Args:
+            name: The metric's name.
+            given: One series, or a list of series with different labels.
+
+        Returns:
+            A dict that maps `name` to the valid series, if any. A gauge without a finite value instead maps its
+            labelled name to None, which tells clients to delete that series.
+        """
         items = given[:MAX_METRICS] if isinstance(given, list | tuple) else [given]
         converted = (self._or_none(_metric, f"metric {name!r}", item) for item in items if item is not None)
 
@@ -178,7 +193,13 @@ def _mapping(data: object, subject: str) -> dict[str, object]:
 
 
 def _fields(data: object, subject: str, required: Collection[str], optional: Collection[str] = ()) -> dict[str, Any]:
-    """Return the mapping with its values converted to JSON types. Raises `WrongKeyError` on unknown or missing keys."""
+    """Check the keys of a user-supplied mapping, and return a copy with its values converted to JSON types.
+
+    `subject` names the data in error messages, such as "snapshot".
+
+    Raises:
+        WrongKeyError: `data` is not a mapping, or a key is unknown or missing.
+    """
     given = _mapping(data, subject)
     known = dict.fromkeys((*required, *optional))
     problems = [f"`{key}` is unknown" for key in given if key not in known]
@@ -221,7 +242,16 @@ def _text(value: object) -> str:
 
 
 def _check_values(fields: Mapping[str, object], nullable: Collection[str]) -> None:
-    """Reject values that our own parser tolerates but other Helios clients might not."""
+    """Reject values that our own parser tolerates but other Helios clients might not, such as an unknown role.
+
+    Args:
+        fields: The message's data, already converted to JSON types.
+        nullable: The keys whose value is allowed to be None.
+
+    Raises:
+        ValueError: A value has the wrong format, or is None where that is not allowed.
+        msgspec.ValidationError: The peers are not a list of strings.
+    """
     for key, value in fields.items():
         if value is None and key not in nullable:
             raise ValueError(f"`{key}` cannot be None, NaN or infinite")

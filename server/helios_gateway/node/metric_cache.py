@@ -41,7 +41,7 @@ class MetricCache:
         return {name: series if len(series) > 1 else series[0] for name, series in lists.items()}
 
     def _delete(self, name: str) -> None:
-        """Delete all series with this name, or a single series if the name includes labels."""
+        """Delete all series of a metric, such as `requests`, or one labelled series, such as `requests{svc="api"}`."""
         self._count -= len(self._series.pop(name, ()))
 
         family = name.partition("{")[0]

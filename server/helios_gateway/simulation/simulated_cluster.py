@@ -54,12 +54,13 @@ _CLOCK_JUMP_NS: Final = 500_000_000
 
 
 class SimulationClock:
-    """Mapping from simulated time to wall-clock time that accounts for speed changes, pauses and steps.
+    """Mapping from simulated time to wall-clock time that accounts for speed changes, pauses and fast-forwards.
 
     The clock stores (simulated time, wall-clock time) points and interpolates between them. The result is never in the
-    future and never before the cluster started. Conversions are repeatable, with two exceptions. Results are
-    provisional while a step is being computed. Results for old times can shift after hundreds of speed changes, because
-    old points are evicted.
+    future and never before the cluster started. Conversions are repeatable, with two exceptions:
+
+    - Results are provisional while a fast-forward is in progress.
+    - Results for old times can shift after hundreds of speed changes, because old points are evicted.
 
     Args:
         simulated_s: The simulated time of the first point.

@@ -1,6 +1,6 @@
 """Estimate the cluster's commit frequency and detect overdue commits.
 
-For servers without protocol extensions, commits are the only evidence about writes.
+If a server implements only the basic Helios protocol, commits are the only evidence that the cluster can write.
 """
 
 from bisect import bisect
@@ -27,10 +27,12 @@ def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
     """Return whether clients write so often that every status report should show new commits.
 
     `advances` are the observed increases in the commit index or revision. The last three intervals between them,
-    excluding outages, must show frequent writes and no long pause. False if there are fewer than three intervals.
+    excluding outages, must meet two conditions:
 
-    Writes are frequent if they average at most `BUSY_GAP_NS` apart, scaled to the polling rate. A pause is long if it
-    exceeds both that limit and 1.6 status periods.
+    - The average time per write is at most `BUSY_GAP_NS`. This limit grows proportionally if polling is slowed down.
+    - No interval is longer than both that limit and 1.6 status periods.
+
+    Return False if there are fewer than three intervals.
     """
     steps = _steps(evidence, advances)[-3:]
     gap_ns = evidence.scale_duration(BUSY_GAP_NS)
@@ -43,8 +45,8 @@ def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
 def was_busy_at(evidence: Evidence, at_ns: EpochNs) -> bool:
     """Return whether clients were still writing frequently at `at_ns`.
 
-    Writes must have been frequent enough to show in every status report. The last write must be at most three reporting
-    intervals before `at_ns`.
+    Writes must have been frequent enough to show in every status report. The last write must be at most three status
+    periods before `at_ns`.
     """
     advances = evidence.state.writes.advances
     return is_busy(evidence, advances) and at_ns - advances[-1].at_ns <= 3 * evidence.capabilities.status_period_ns
@@ -62,9 +64,10 @@ def usual_pause_ns(evidence: Evidence) -> int:
 
 
 def _steps(evidence: Evidence, advances: Sequence[WriteProgress]) -> list[tuple[int, int]]:
-    """Return `(elapsed ns, write count)` for each interval between consecutive write progress samples.
+    """Return `(elapsed ns, write count)` for each interval between consecutive `advances`.
 
-    Intervals that include an outage are skipped, because they do not reflect client activity.
+    An advance is an observed increase in the commit index or revision. Intervals that include an outage are skipped,
+    because they do not reflect client activity.
     """
     ends_ns = sorted(outage.ended_ns for outage in evidence.state.outages[-len(advances) :] if outage.ended_ns)
     return [
@@ -77,6 +80,7 @@ def _steps(evidence: Evidence, advances: Sequence[WriteProgress]) -> list[tuple[
 def is_commit_overdue(evidence: Evidence) -> bool:
     """Return whether the time since the last commit is unusually long for this cluster.
 
+    The limit is based on the recent pauses between writes and on the status period, so an idle cluster exceeds it too.
     Only the most up-to-date member is considered, because a partitioned member's index stalls even while the rest of
     the cluster commits.
     """
@@ -97,7 +101,8 @@ def is_commit_overdue(evidence: Evidence) -> bool:
 def have_commits_ended(evidence: Evidence) -> bool:
     """Return whether a cluster with frequent writes has gone unusually long without a commit.
 
-    This does not necessarily indicate a fault, since the clients could have stopped writing.
+    Unlike `is_commit_overdue`, this is False for a cluster that was rarely written to. True does not necessarily
+    indicate a fault, since the clients could have stopped writing.
     """
     return is_busy(evidence, evidence.state.writes.advances) and is_commit_overdue(evidence)
 

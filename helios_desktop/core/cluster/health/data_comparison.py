@@ -16,7 +16,7 @@ class ComparedData(NamedTuple):
         groups: Members grouped by hash, largest group first. Empty if fewer than two hashes were comparable.
         incomparable: Members whose hash covers a different revision range because of compaction.
         is_confirmed: Whether the hashes differ and the previous comparison produced the same groups.
-        evidence: The most recent comparable hash.
+        evidence: The most recently received of the comparable hashes, with the observation that it came from.
     """
 
     groups: tuple[tuple[str, ...], ...]
@@ -31,7 +31,11 @@ class ComparedData(NamedTuple):
 
     @property
     def text(self) -> str:
-        """User-facing description of the result. Raises `ValueError` if fewer than two hashes were comparable."""
+        """User-facing description, such as `The data of n1 and n2 is the same at revision 42.`.
+
+        Raises:
+            ValueError: Fewer than two hashes were comparable.
+        """
         largest, *others = self.groups
         revision = self.revision
         names = names_text(sorted_names(chain.from_iterable(self.groups)))

@@ -16,7 +16,7 @@ from helios_desktop.core.model.member_report import MemberStatus, Role, Sourced
 from helios_protocol.timestamps import NS
 
 DATA_LOSS_NS: Final = 600 * NS
-"""Time for which a data loss remains visible.
+"""Retention time of a data loss record, counted from the status that revealed the loss.
 
 A timeout is needed because servers never report anything that would mark a data loss as resolved.
 """

@@ -18,9 +18,10 @@ from helios_protocol.timestamps import NS, EpochNs
 
 MEASUREMENT_VALID_NS: Final = 7 * NS // 2  # heuristic: the 2 s metrics polling interval, plus a margin
 _LAST_COMMIT_NS: Final = 2 * NS
-"""Grace period after a peer's last response. A commit in this period may still rely on that response.
+"""Time for which a leader can still legitimately commit after losing contact with the majority.
 
-The value allows for rounding, since contact times are reported in whole seconds.
+A commit in this period could rely on a peer's last response, so it does not count as a Raft violation. The value allows
+for rounding, since contact times are reported in whole seconds.
 """
 _FIRST_SYNC_NS: Final = 60 * NS
 """Grace period before an empty new member counts as partitioned, allowing for a snapshot transfer."""
@@ -36,7 +37,7 @@ class PeerContact(Struct, frozen=True, gc=False):
         silent_ns: Time without the expected messages, as of the report.
         contact_ns: Lower bound on the last message's arrival time, or None if no message is known.
         observation: The member's report.
-        hung_ns: Time for which requests to the peer have been hanging rather than refused. It is at most `silent_ns`,
+        hung_ns: Time for which requests to the peer have been neither answered nor refused. It is at most `silent_ns`,
             and is reset to 0 by each refusal.
     """
 
@@ -64,8 +65,8 @@ class Evidence:
         measured: Reports with a current metrics sample, by node ID. Their status may be stale.
         voters: IDs of the voting members.
         quorum: Number of voters needed for a majority.
-        is_half_enough: Whether these servers accept exactly half of the votes, such as 2 of 4, instead of a true
-            majority.
+        is_half_enough: Whether the cluster's Raft implementation accepts exactly half of the votes, such as 2 of 4,
+            instead of a true majority.
         is_partial: Whether the member list may be incomplete.
         cut_off_ns: Time without peer contact after which a member that still reports to the monitor counts as
             partitioned rather than slow.
@@ -228,8 +229,9 @@ class Evidence:
     def is_cut_off(self, node: str) -> bool:
         """Return whether the member's metrics show that it is partitioned from its peers.
 
-        True if the member is disconnected from every peer, or from more peers than could be down. Peers with current
-        metrics are known to be running.
+        A missing connection can also mean that the peer is down, but peers with current metrics are known to be
+        running. The member therefore counts as partitioned if its missing connections outnumber the peers without
+        current metrics. It also counts as partitioned if it is disconnected from every peer.
         """
         peers = self._started_peers(node)
         unmeasured_peers = sum(not self.measurements(peer) for peer in peers)
@@ -295,7 +297,7 @@ class Evidence:
     # Monitoring coverage
 
     def is_connecting(self, node: str | None = None) -> bool:
-        """Return whether the monitor's first attempt to connect to a member may still be pending.
+        """Return whether the monitor appears to be still discovering a member, or connecting to it for the first time.
 
         The monitor discovers the other members only after the first server has sent two statuses, and connecting to
         them can take many seconds. Always False if the servers do not support discovery.
@@ -362,8 +364,9 @@ class Evidence:
                 this long.
 
         Returns:
-            True if the leader has contact with a quorum. False if it has lost the quorum and has not been seen to
-            commit without one. None if the contact with too many peers is unknown.
+            True if the leader has contact with a quorum, False if it has lost the quorum, or None if the contact with
+            too many peers is unknown. As an exception, True for a faulty leader that was seen to commit without a
+            quorum.
         """
         contacts = [self.contacts(node).get(peer) for peer in self.voters - {node}]
         lost = sum(
@@ -377,9 +380,9 @@ class Evidence:
     def commits_without_majority(self, node: str) -> bool:
         """Return whether `node` is a leader that committed entries while cut off from the majority.
 
-        Raft forbids this, so True indicates a faulty server. A silent peer that still follows `node` counts as in
-        contact. Always False for servers that report a revision, such as etcd, because a revision also advances when
-        old commits are applied.
+        Raft forbids this, so True indicates a faulty server. A peer whose own status shows that it follows `node`
+        counts as in contact, even if `node` reports no responses from it. Always False for servers that report a
+        revision, such as etcd, because a revision also advances when old commits are applied.
         """
         status = self.status(node)
         contacts = self.contacts(node)
@@ -397,9 +400,10 @@ class Evidence:
         return any(since_ns <= advance.after_ns and advance.at_ns <= until_ns for advance in advances)
 
     def leader_of(self, node: str) -> str | None:
-        """Return the ID of the leader that a follower reports, falling back to the leader of its term.
+        """Return the ID of the leader that `node` follows.
 
-        Return None if there is no such leader, or if `node` is itself a leader or has no current status.
+        If its status does not name a leader, use the member that claims to be leader in the same term, if any. Return
+        None if `node` is itself a leader, explicitly reports having no leader, or has no current status.
         """
         own_status = self.status(node)
         if own_status is None or own_status.role is Role.LEADER or own_status.has_leader is False:

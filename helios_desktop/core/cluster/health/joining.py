@@ -17,8 +17,8 @@ def is_unconfigured(report: MemberReport) -> bool:
 def is_waiting_to_join(state: ClusterState, observer: ObserverState) -> bool:
     """Return whether a node is outside the cluster, so that its term, data and member list must be ignored.
 
-    A node that has peers and a leader counts as part of the cluster even if it is missing from the monitor's member
-    list, because that list may be out of date.
+    Being absent from the monitor's member list is not enough, because that list could be out of date. The node must
+    also lack peers or a leader.
     """
     report = observer.report
     if observer.node in state.members or report.status is None or observer.capabilities.lists_servers:
@@ -34,10 +34,14 @@ def is_waiting_to_join(state: ClusterState, observer: ObserverState) -> bool:
 
 
 def admit_new_members(before: ClusterState, after: ClusterState) -> ClusterState:
-    """Return the new state (`after`) without the reports that newly added members sent before joining.
+    """Return the new state without the reports that newly added members sent before joining.
 
     If those reports were kept, a rebuilt node would be compared with its old data. The time spent waiting to join would
     also look like a partition.
+
+    Args:
+        before: The cluster state with the previous member list.
+        after: The cluster state with the updated member list.
     """
     new_nodes = after.members.keys() - before.members.keys()
     if not before.members or not new_nodes or after.lists_servers:

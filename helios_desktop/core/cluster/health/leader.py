@@ -40,8 +40,9 @@ def find_leadership(evidence: Evidence) -> Leadership:
     Members that claim to be leader are checked first, highest term first. A claim is accepted unless the member has
     been deposed or is known to be unable to commit.
 
-    If the member cannot commit but a majority still follows in its term, the result is an unidentified leader. Once the
-    followers' responses are overdue, the member is named as a leader that gets no responses.
+    The reports conflict if the member cannot commit, yet enough followers for a quorum still appear to receive
+    heartbeats in its term. The result then says that a leader exists, but does not name it. Once the followers'
+    responses are overdue, the member is named as a leader that gets no responses.
 
     If no claim holds, leadership is inferred from the followers' reports, and may be unknown.
     """
@@ -73,7 +74,10 @@ class _Claim(NamedTuple):
 
 
 def _claims(voters: Mapping[str, ObserverState], evidence: Evidence) -> list[_Claim]:
-    """Return the leadership claims, most credible first."""
+    """Return a claim for each voter that reports the leader role, highest term first.
+
+    Within a term, the currently recognized leader comes first, followed by the most recent claims.
+    """
     # Assume the latest term for a leader that has not reported its own.
     latest_term = evidence.state.term or 0
     reports = {node: observer.report for node, observer in voters.items() if observer.report.has_role(Role.LEADER)}
@@ -97,10 +101,11 @@ def _is_deposed(claim: _Claim, leaderless: Collection[str], evidence: Evidence) 
 
 
 def _are_responses_overdue(claim: _Claim, followers: Collection[str], evidence: Evidence) -> bool:
-    """Return whether the leader should have had responses from a majority by now.
+    """Return whether the leader's followers have had enough time to respond, yet nothing is being committed.
 
-    True if no commit was seen within the partition timeout (`evidence.cut_off_ns`), although enough followers for a
-    quorum (counting the leader) have had time to respond.
+    A commit within the partition timeout (`evidence.cut_off_ns`) shows that a majority does respond, so the result is
+    False. Otherwise, it is True if the leader and its followers form a quorum. Followers that have only just recovered
+    are not counted, because they have not had time to respond.
     """
     advances = evidence.state.writes.advances
     if advances and evidence.now_ns - advances[-1].at_ns <= evidence.cut_off_ns:
@@ -133,12 +138,15 @@ def _by_followers(voters: Mapping[str, ObserverState], leaderless: Collection[st
 
 
 def stopped_voters(evidence: Evidence) -> frozenset[str]:
-    """Return the voters whose connected servers report that they are stopped."""
+    """Return the IDs of the voters that a connected server, such as a Helios gateway, reports as stopped."""
     return evidence.voters & {node for node, observer in evidence.observers.items() if is_reported_stopped(observer)}
 
 
 def is_reported_stopped(observer: ObserverState) -> bool:
-    """Return whether a connected server reports that its member is stopped."""
+    """Return whether a connected server reports that its member is stopped.
+
+    A gateway that runs as a separate process can keep responding after its node has stopped.
+    """
     return observer.report.stopped is not None and observer.connection.opened_ns is not None
 
 
@@ -176,9 +184,10 @@ def _count_later(term: int, evidence: Evidence) -> int:
 
 
 def _is_replaced(node: str, term: int, evidence: Evidence) -> bool:
-    """Return whether another member has been leader in a term later than `term`.
+    """Return whether `node`, the leader of `term`, has been replaced by another member in a later term.
 
-    The old leader, `node`, may never find out, and so may keep claiming leadership.
+    A replaced leader keeps claiming leadership until it learns of the later term, which might never happen. The result
+    is False if `node` is known to be still able to commit, or is the only voter.
     """
     last = evidence.last_leadership
     if last is None or last.leader == node:
@@ -226,9 +235,10 @@ def _has_contact(leader: str, follower: str, evidence: Evidence) -> bool:
 
 
 def _find_earlier_leader(term: int, reported_ns: int, evidence: Evidence) -> str | None:
-    """Return the previously seen leader of `term`, or None if it may no longer be leader.
+    """Return the previously seen leader of `term`, or None if there is none or it is doubtful that it still leads.
 
-    This relies on each term having only one leader. `reported_ns` is the time of the last follower report in the term.
+    Some followers report their term but not their leader. Each term has at most one leader, so a leader seen earlier in
+    that term must be the one that they follow. `reported_ns` is the time of their latest report.
     """
     last = evidence.last_leadership
     if last is None or last.term != term or last.leader in evidence.valid_observers:
@@ -246,9 +256,11 @@ def _find_earlier_leader(term: int, reported_ns: int, evidence: Evidence) -> str
 
 
 def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidence) -> bool:
-    """Return whether it is plausible that `leader` leads the cluster, as its followers reported at `reported_ns`.
+    """Return whether it is plausible that `leader` leads in `term`, as its followers reported at `reported_ns`.
 
-    Used when the member has made no credible leadership claim itself.
+    Used when the member has made no credible leadership claim itself. Followers can keep reporting a leader that has
+    died or stepped down. Their reports are therefore checked against the member's own reports, the monitor's connection
+    to its server, and recent commits and elections.
     """
     if leader not in evidence.voters:
         return False
@@ -276,7 +288,11 @@ def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidenc
 
 
 def _status_missing_ns(observer: ObserverState) -> int:
-    """Return the time at which a member's statuses stopped, ignoring other messages from its server."""
+    """Return the time since which a member's status has been missing, or 0 if unknown.
+
+    This is when the connection failed or the next status was due, whichever came first. Other messages that its server
+    has sent since the last status do not postpone this time.
+    """
     last_ns = observer.freshness.last_status_ns
     if last_ns is None:
         return observer.gone_ns

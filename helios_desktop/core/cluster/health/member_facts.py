@@ -20,23 +20,25 @@ from helios_desktop.core.model.observation import Cause, Observation, Phase
 from helios_protocol.timestamps import NS, EpochNs
 
 _PEERS_REPORT_NS: Final = 8 * NS
-"""Maximum delay before peers report their contact with a member.
+"""Maximum time before a change in a member's reachability shows up in its peers' reports.
 
-With etcd, it takes 6 to 8 s to count a member's working connections to its peers.
+With etcd, the monitor needs 6 to 8 s of metrics to count a member's working connections to its peers.
 """
 _CONTACT_AGE_NS: Final = 2 * NS
 """Maximum age of contact data when it is reported: one metrics polling interval."""
 _REPLACED_WITHIN: Final = 3
-"""Time allowed for peers to notice and replace a failed leader.
+"""Time allowed for peers to notice and replace a failed leader, in report lifetimes.
 
-Expressed as a multiple of the age up to which a member's report counts as current (`ObserverState.valid_ns`). A later
-election is treated as unrelated to the failure.
+A report's lifetime is how long it counts as current (`ObserverState.valid_ns`). An election after the allowed time is
+treated as unrelated to the failure.
 """
 _NO_REPORT: Final = MemberReport()
 
 
 class MemberFacts:
     """Inputs to the reachability decision for one member.
+
+    A member's "server" is the endpoint that the monitor connects to: either the member's own process or its gateway.
 
     Args:
         node: The ID of a current member.
@@ -102,16 +104,17 @@ class MemberFacts:
     def seems_to_hang(self) -> bool:
         """Whether this unresponsive member is more likely hung (typically on disk I/O) than partitioned.
 
-        True if the servers provide metrics on their peer connections, and the member has no current metrics that show a
-        partition.
+        A partition would show up as missing peer connections in the member's metrics. The member is therefore assumed
+        to be hung unless it has current metrics that show a partition. Always False if the servers provide no such
+        metrics.
         """
         return self.evidence.capabilities.reports_measurements and not self.evidence.is_cut_off(self.node)
 
     @property
     def silence(self) -> Silence | None:
-        """Details of the member's failure to respond to the monitor.
+        """Details of the member's failure to respond to the monitor, or None if it is not considered unresponsive.
 
-        None unless the member is unresponsive and no server reports on its peers' reachability.
+        Always None if the servers report on their peers' reachability, because those reports take precedence.
         """
         if (server := self.silent) is None:
             return None
@@ -120,7 +123,10 @@ class MemberFacts:
 
     @property
     def failure(self) -> Observation | None:
-        """The connection failure or the error received instead of a status, or None if there is neither."""
+        """The observation that shows why the member's server sends no statuses, or None if there is none.
+
+        This is either an error that the server sent instead of a status, or the failure of the monitor's connection.
+        """
         server = self.silent or self.observer
         if server is None:
             return None
@@ -204,8 +210,10 @@ class MemberFacts:
         """Estimated time at which an isolated candidate was cut off from the cluster.
 
         This is when it became a candidate or a peer (normally the leader) lost contact with it, whichever came first.
-        Being a candidate during a confirmed cluster-wide outage does not imply isolation, so the estimate is no earlier
-        than the last outage's earliest possible end, minus the peers' reporting delay (`_PEERS_REPORT_NS`).
+
+        During a cluster-wide outage, however, a member can be a candidate without being isolated. If the last outage is
+        confirmed, the estimate therefore has a lower bound: the outage's earliest possible end, minus the peers'
+        reporting delay (`_PEERS_REPORT_NS`).
         """
         since_ns = _role_since_ns(self.report)
         if self.is_lost_by_reporter:
@@ -218,7 +226,11 @@ class MemberFacts:
         return since_ns
 
     def _majority_has_leader(self, reported_ns: int) -> bool:
-        """Return whether a majority of voters, excluding this member, settled on a leader well before `reported_ns`."""
+        """Return whether the other voters already had a leader when this member reported at `reported_ns`.
+
+        The cluster must have a leader, and a quorum of other voters must be settled. A voter is settled if it does not
+        report being leaderless, and its role and term last changed more than 1 s before `reported_ns`.
+        """
         evidence = self.evidence
         others = (evidence.voters & evidence.valid_observers.keys()) - {self.node}
         reports = (evidence.valid_observers[other].report for other in others if not evidence.has_no_leader(other))
@@ -229,9 +241,9 @@ class MemberFacts:
     def reaches_no_peer(self) -> bool:
         """Whether the member's own reports show that it has no leader and is cut off from its peers.
 
-        If the servers provide peer connection metrics, the member must be disconnected from every peer, or from more
-        peers than could have failed. Otherwise, every peer that it reports on (at least one) must have stopped
-        answering its RPCs.
+        If the servers provide peer connection metrics, the member must be disconnected from every peer, or from at
+        least one that is known to be running. Without such metrics, it must report on at least one peer, and all
+        reported peers must have stopped answering its RPCs.
         """
         evidence = self.evidence
         if not self.has_no_leader:
@@ -294,9 +306,12 @@ class MemberFacts:
 
     @property
     def responds_to_reporter(self) -> bool:
-        """Whether the member appears stable and has recently responded to the reporting peer (normally the leader).
+        """Whether the member has recently responded to the peer that reports on it (normally the leader).
 
         If the monitor has lost contact with the member, responses from before that loss are ignored.
+
+        A response alone is not enough. A member behind a gateway must not appear leaderless. A member without a gateway
+        must not appear to have just stopped or to be crash-looping.
         """
         evidence = self.evidence
         if self.contact is None:
@@ -316,7 +331,14 @@ class MemberFacts:
         return self._is_steady_process if evidence.capabilities.is_own_process else self._has_joined(responded_ns)
 
     def _has_joined(self, responded_ns: int) -> bool:
-        """Return whether the member has a leader, or has evidently found one by `responded_ns`."""
+        """Return whether the member can be assumed to have a leader.
+
+        True unless it reports having none. Such a report is ignored as outdated if the member is a follower and has
+        responded to a peer since.
+
+        Args:
+            responded_ns: When the member last responded to the peer that reports on it.
+        """
         # A node starts without a leader, and may find one several seconds before its next status.
         has_responded_since = self.status is not None and responded_ns > self.status.at_ns
         has_found_leader = has_responded_since and self.role is Role.FOLLOWER
@@ -389,8 +411,8 @@ class MemberFacts:
     def misses_commits(self) -> bool:
         """Whether replication to the member has stalled although the cluster has a leader.
 
-        True if its commit index is behind the cluster's and unchanged over at least two status reports. A lag of one
-        entry or 2 s is tolerated.
+        Its commit index must be unchanged over at least two statuses. It must also be more than one entry behind an
+        index that the cluster reached over 2 s before the member's last status.
         """
         last = self.report.statuses[-1]
         # Some servers propagate a commit only with the next entry.
@@ -449,7 +471,8 @@ class MemberFacts:
     def _is_vote_unconfirmed(self) -> bool:
         """Whether the quorum depends on this member, but the member is not known to be a voter.
 
-        This happens if its role is unrecognized and no recent commit shows that it votes.
+        A member that reports an unrecognized role might be non-voting. If there is no quorum without such members, a
+        recent commit would show that they vote. True if there is no such commit.
         """
         unknown = self.evidence.with_other_role
         is_needed = self.node in unknown and self.evidence.lacks_quorum_without(len(unknown))
@@ -467,7 +490,10 @@ class MemberFacts:
 
     @property
     def has_never_started(self) -> bool:
-        """Whether the member is listed as never started, while at least one member is reporting."""
+        """Whether the cluster's member list shows that the member was added but never started.
+
+        Always False while no member is reporting to the monitor.
+        """
         return not self.evidence.state.members[self.node].is_started and bool(self.evidence.valid_observers)
 
     @property
@@ -479,9 +505,10 @@ class MemberFacts:
     def missing_link_report(self) -> Observation | None:
         """A peer's metrics message showing that its connection to this silent member is down, or None.
 
-        Metrics show how many peer connections are down, but not which. If N started members send no metrics, every
-        other member must therefore report at least N missing connections. Always None if this member's own server is
-        unknown.
+        Metrics show how many peer connections are down, but not which. Suppose that N started members send no metrics.
+        The missing connections are attributed to them only if every other member reports at least N.
+
+        Always None if this member's own server is unknown.
         """
         if self.observer is None:
             return None
@@ -517,9 +544,10 @@ class MemberFacts:
     def is_replaced_leader(self) -> bool:
         """Whether the member appears to have failed while it was leader.
 
-        True if it recently stopped responding to the monitor and a peer has moved to a later term, so both lost it at
-        about the same time. False if later commits show that it kept running, or if the servers do not report on their
-        peers.
+        True if it recently stopped responding to the monitor and a peer has moved to a later term. The new term
+        suggests that the peers lost contact with it at about the same time as the monitor did.
+
+        False if later commits show that it kept running, or if the servers do not report on their peers.
         """
         observer = self.observer
         if observer is None or not (self.evidence.has_peer_reports and self.report.has_role(Role.LEADER)):
@@ -531,9 +559,10 @@ class MemberFacts:
 
     @property
     def _has_peer_in_later_term(self) -> bool:
-        """Whether another member is in a later term.
+        """Whether a peer reports a later term than this member last did.
 
-        Candidates may be partitioned themselves, so they count only if this member's process has exited.
+        A candidate or other leaderless peer could be ahead merely because it is partitioned itself. Such a peer counts
+        only if this member's process has exited.
         """
         evidence = self.evidence
         has_ended = self.is_refusing and evidence.capabilities.is_own_process
@@ -603,8 +632,10 @@ def _reports_no_contacts(leader: ObserverState, evidence: Evidence) -> bool:
 def is_any_back(lost: Mapping[str, EpochNs], evidence: Evidence) -> bool:
     """Return whether the latest write implies that at least one lost (unreachable or partitioned) voter has recovered.
 
-    The write must be later than all times in `lost`. Such a write needed a lost voter if the other voters are too few
-    for a quorum. If all other voters are followers in the write's term, a lost voter must have been the leader.
+    Only a write observed after all times in `lost` counts. A lost voter must have participated in it in either case:
+
+    - The remaining voters are too few for a quorum.
+    - The remaining voters are all followers in the write's term, so none of them was the leader.
 
     Args:
         lost: The time at which each member was last confirmed as lost, by member ID.
@@ -655,10 +686,11 @@ def refusing_majority(evidence: Evidence) -> list[str]:
 
 
 def _find_link_reporter(evidence: Evidence) -> str | None:
-    """Return the ID of a member whose metrics confirm that the silent members are unreachable, or None.
+    """Return the ID of a member whose metrics confirm that the members without metrics are unreachable, or None.
 
-    Metrics show how many peer connections are down, but not which. If N started members send no metrics, confirmation
-    requires every other member to report at least N missing connections.
+    Metrics show how many peer connections are down, but not which. Suppose that N started members send no metrics. The
+    missing connections are attributed to them only if every other member reports at least N. In that case, the first of
+    those other members is returned.
     """
     measured = [node for node in evidence.observers if evidence.measurements(node)]
     absent = sum(member.is_started and node not in measured for node, member in evidence.state.members.items())

@@ -1,6 +1,7 @@
 """Track cluster membership by reconciling the member lists that the servers report.
 
-The lists may disagree. If most members vanish from just one list, they are not removed immediately.
+The lists can disagree. If several members vanish from a list at once, and no quorum of voters reports that same list,
+they are marked as "dropped". A dropped member still counts as a member for a grace period before it is removed.
 """
 
 from collections.abc import Mapping
@@ -23,7 +24,8 @@ from helios_protocol.timestamps import NS
 KEPT_CHANGES_NS: Final = 600 * NS
 """Retention time for member changes, chosen to be long enough for users to notice them.
 
-Members that were dropped from a member list without a quorum's consent also stay listed for this long.
+Also the grace period before the monitor removes members that vanished from a server's member list without a quorum's
+agreement.
 """
 _MAX_CHANGES: Final = 200  # arbitrary limit on the state's size
 _CHANGES: Final = ("added", "removed")
@@ -39,8 +41,8 @@ def with_change(state: ClusterState, change: MemberChange) -> ClusterState:
 def forget_old_changes(state: ClusterState) -> ClusterState:
     """Expire member changes that are past their retention time (`KEPT_CHANGES_NS`).
 
-    If a node vanished from a member list without a quorum's agreement, that change is kept while the node is still a
-    member.
+    A "dropped" change records that a node vanished from a server's member list without a quorum's agreement. It times
+    the node's deferred removal, so it is kept for as long as the monitor still counts the node as a member.
     """
     changes = tuple(
         change
@@ -57,7 +59,7 @@ def after_peer_change(state: ClusterState, change: PeerChange, observation: Obse
         state: The cluster state. It is returned unchanged if it already reflects the change, has no members yet, or
             would exceed `MAX_MEMBERS`.
         change: The membership change that a server pushed.
-        observation: The message, whose arrival time is used as the time of the change.
+        observation: The message that contained `change`. Its arrival time is used as the time of the change.
     """
     kind = change.event_type.lower()
     node = change.peer_id
@@ -80,8 +82,11 @@ def after_member_list(
     """Update the known members from the member list that one server reports.
 
     The leader's list replaces the known members. A follower's list can be out of date, so only the changes since its
-    previous list are applied. In both cases, an addition or removal is reported only if this server's own list
-    changed. Otherwise, a new leader that never learned of an added member would appear to have removed it (wire.md §4).
+    previous list are applied.
+
+    Not every update is a membership event. For example, a new leader that never learned of an added member has not
+    removed it (wire.md §4). Additions and removals therefore normally become events only if this server's own list
+    changed.
 
     Args:
         state: The state with the members known so far.
@@ -89,7 +94,7 @@ def after_member_list(
         after: The server's state with its new list.
 
     Returns:
-        The new state and any changes that the server has not already pushed.
+        The new state, and the events (promotions, additions and removals) that the server has not already pushed.
     """
     new_list = _member_list(after)
     old_list = _member_list(before) if before.node == after.node else None
@@ -193,8 +198,12 @@ def _confirm_removals(
 def _seen_changes(lists: _MemberLists, added: set[str], removed: set[str]) -> list[PeerChange]:
     """Return the additions and removals to report as events.
 
-    Only changes visible between the server's previous and current member lists are reported. Other differences from the
-    known members are corrections, which are applied without an event.
+    A difference from the known members can be a mere correction, which is applied without an event. It normally becomes
+    an event only if it also shows between the server's previous and current lists. A server's first list thus yields no
+    events.
+
+    A leader's removals are the exception: they count even if its previous list lacked the member too. If the leader is
+    behind a gateway, its list must still have changed in some way.
     """
     earlier = lists.earlier
     present = lists.present
@@ -217,7 +226,11 @@ def _member_list(observer: ObserverState) -> Members | None:
 
 
 def _with_current_names(listed: Members, state: ClusterState) -> Members:
-    """Re-key a member list by the members' current names, which the reporting server may not know yet."""
+    """Re-key a server's member list by the names under which the monitor knows the members.
+
+    An etcd member gets its name when it first starts, so an outdated list can have it under another key. Entries are
+    matched by their member ID.
+    """
     names = {member.member_id: node for node, member in state.members.items() if member.member_id}
     return {names.get(member.member_id, node): member for node, member in listed.items()}
 
@@ -292,7 +305,13 @@ def _with_name(incident: Incident, old: str, new: str) -> Incident:
 
 
 def _have_own_leader(state: ClusterState, removed: set[str], lister: ObserverState) -> bool:
-    """Return whether the members missing from a list have their own leader, meaning that the cluster has split."""
+    """Return whether the members missing from a list have their own leader, meaning that the cluster has split.
+
+    Args:
+        state: The cluster state with each server's last report. Stale reports are ignored.
+        removed: The IDs of the members that are missing from the list.
+        lister: The server that sent the list. Its own report is ignored.
+    """
     for observer in state.observers.values():
         if observer.node not in removed or observer.freshness.is_stale or observer is lister:
             continue
@@ -315,10 +334,10 @@ def _is_agreed(state: ClusterState, listed: Members) -> bool:
 
 
 def _drop(state: ClusterState, nodes: set[str]) -> tuple[ClusterState, set[str]]:
-    """Record that `nodes` were dropped from a member list without a quorum's consent.
+    """Mark `nodes` as "dropped": missing from a member list without a quorum's agreement, but not yet removed.
 
     Returns:
-        The new state, and the nodes that have been missing long enough (`KEPT_CHANGES_NS`) to count as removed.
+        The new state, and the nodes that were first marked long enough ago (`KEPT_CHANGES_NS`) to be removed now.
     """
     dropped_ns = {change.node: change.at_ns for change in state.changes if change.kind == "dropped"}
     for node in sorted(nodes - dropped_ns.keys()):

@@ -1,7 +1,7 @@
-"""Detect stalls and suspends of the monitor itself to avoid false timeouts.
+"""Detect when the monitor itself stalls or sleeps, to avoid false timeouts.
 
-The monitor's timer ticks once per second, so a late tick reveals a stall. Delays and timeouts measured during a stall
-are unreliable.
+The monitor's timer ticks once per second, so a late tick reveals a stall. A stall of several seconds, as when the
+machine is suspended, is called a sleep. Delays and timeouts measured during either are unreliable.
 """
 
 from typing import Final
@@ -18,19 +18,19 @@ Ticks are normally one second apart. Stalls of less than 125 ms are harmless, be
 for a delay that short.
 """
 _ASLEEP_NS: Final = 3 * NS
-"""Interval between the once-per-second timer ticks above which the monitor counts as having been suspended.
+"""Interval between the once-per-second timer ticks above which the monitor counts as having slept.
 
 In a longer gap, an etcd status could arrive and expire before any tick evaluated it.
 """
 _NAP_NS: Final = 30 * NS
-"""Longest pause between timer ticks for which data received during the pause is still treated as current.
+"""Longest sleep (pause between timer ticks) for which data received during the sleep still counts as new.
 
-macOS App Nap delays timers by about 10 s, which looks like a short suspend. The limit is three times that delay.
+macOS App Nap delays timers by about 10 s, which looks like a short sleep. The limit is three times that delay.
 """
 
 
 def track_stalls(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> ClusterState:
-    """Advance the state's clock to the next observation, recording any stall or suspend of the monitor.
+    """Advance the state's clock to the next observation, recording any stall or sleep of the monitor.
 
     Args:
         state: The state before the observation.
@@ -56,7 +56,12 @@ def track_stalls(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> Clus
 
 
 def stall_warning(state: ClusterState) -> str:
-    """Return a warning that the monitor may be overloaded, or "" if its timer has not run late in the last 3 s."""
+    """Return a caveat for alerts about missing data, saying that the monitor itself could be the cause.
+
+    Returns:
+        A sentence that starts with "The monitor itself is overloaded or was suspended", or "" if the monitor's timer
+        has not run late recently (within `_ASLEEP_NS`).
+    """
     if state.now_ns - state.late_ns > _ASLEEP_NS:
         return ""
     return "The monitor itself is overloaded or was suspended, which may be the cause: check its machine."
@@ -82,10 +87,11 @@ def awake_since_ns(state: ClusterState) -> EpochNs:
 
 
 def fresh_since_ns(state: ClusterState) -> EpochNs:
-    """Return the cutoff time from which findings (detected problems) and member statuses count as new.
+    """Return the time from which alerts treat findings (detected problems) and member statuses as new.
 
-    This is normally the time of the last timer tick, or 0 before the first. After a short suspend (up to 30 s), the
-    cutoff moves back to just after the start of the suspend. Data from the missed ticks then still counts as new.
+    This is normally the time of the last timer tick, or 0 before the first. However, data can keep arriving during a
+    short sleep (up to `_NAP_NS`), when no tick evaluates it. If the last tick ended such a sleep, the result is just
+    after the sleep's start, so that this data still counts as new.
     """
     tick_ns = state.last_tick.received_ns if state.last_tick else 0
     sleep = state.last_sleep

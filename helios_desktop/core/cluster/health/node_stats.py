@@ -56,7 +56,13 @@ def collect_nodes(
 
 
 def _with_own_stats(node: NodeState, observer: ObserverState, roles: Sequence[RoleSpan]) -> NodeState:
-    """Return `node` with the member's self-reported values filled in."""
+    """Return `node` with the values that the member reports about itself, such as its term, indices and uptime.
+
+    Args:
+        node: The statistics to fill in.
+        observer: The member's own server.
+        roles: The member's role and reachability history. Used to omit an uptime that could predate a restart.
+    """
     report = observer.report
     status = None if report.status is None else report.status.value
     uptime = None if _may_have_restarted(report, roles) else report.uptime
@@ -97,11 +103,16 @@ def _may_have_restarted(report: MemberReport, roles: Sequence[RoleSpan]) -> bool
 
 
 def _lag(node: str, evidence: Evidence, leader_report: MemberReport) -> tuple[int | None, int | None]:
-    """Return the member's replication lag in committed entries, and the time of the underlying report.
+    """Return how many committed entries a member is behind the leader.
 
-    The lag normally comes from the leader's match index. The member's own status is used instead if it shows that the
-    member has caught up, or if there is no match index. The member's status must be about as recent as the leader's. An
-    older status is accepted only if it is from the same term and shows no lag.
+    The lag normally comes from the leader's match index for the member. The member's own status is used instead in two
+    cases:
+
+    - It shows no lag, and is either about as recent as the leader's status or from the same term.
+    - There is no match index, and it is about as recent as the leader's status.
+
+    Returns:
+        The lag and the time of the newest status used, or `(None, None)` if the lag is unknown.
     """
     leader_status = evidence.status(leader_report.node or "")
     own_status = evidence.status(node)

@@ -4,8 +4,8 @@ The entry point is `update_outages`: it opens an outage, extends it while report
 write. `_OutageFacts` holds its inputs, and the remaining sections handle each step's special cases. Later,
 `restart_outages.py` adds outages inferred from uptimes, and `unconfirmed_outages.py` retracts unsupported ones.
 
-Neither boundary is observed exactly, so each has an earliest and a latest time: `began_ns` for the start, and
-`lasted_until_ns` and `ended_ns` for the end.
+An outage's start and end are never observed exactly, so both are ranges. It starts between `began_ns.earliest` and
+`began_ns.latest`, and ends between `lasted_until_ns` and `ended_ns`.
 """
 
 from collections.abc import Sequence
@@ -40,9 +40,10 @@ from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 _REGULAR_WRITES: Final = 3
-"""Minimum number of recent writes (within `MAX_GAP_NS`) for a cluster to count as active.
+"""Minimum number of recent writes (within `MAX_GAP_NS`) that shows that clients were using the cluster.
 
-Idle clusters have one or two.
+Even idle clusters have one or two. If a cluster in use stops responding, the outage is rated as probable rather than
+just suspected.
 """
 _MAX_UNSEEN_NS: Final = 60 * NS
 """Maximum gap between two writes that can be attributed to an election.
@@ -251,17 +252,23 @@ def _with_retroactive_changes(facts: _OutageFacts) -> tuple[Outage, ...]:
 
 
 def _has_ended_unseen(outage: Outage, facts: _OutageFacts) -> bool:
-    """Return whether writes resumed during a period without data.
+    """Return whether writes resumed during a gap in monitoring data.
 
-    Always False if the cluster was refusing writes, for example because its database was full. A full database still
-    accepts deletions, so new commits are not evidence of recovery.
+    New commits after the gap normally show a recovery. However, a cluster that refuses writes can still commit: a full
+    database accepts deletions, for example. The result is therefore always False if writes were being refused.
     """
     has_written = outage.began_ns.latest < facts.no_data_until_ns == facts.history.since_ns
     return has_written and not outage.is_refused
 
 
 def _find_election(facts: _OutageFacts, *, is_elected: bool) -> int:
-    """Return the term of a completed election not yet covered by an outage, or 0 if there is none."""
+    """Return the term of a completed election not yet covered by an outage, or 0 if there is none.
+
+    Args:
+        facts: The inputs for this evaluation.
+        is_elected: Whether an election is already known to have just ended. If not, one can still be inferred from
+            writes in different terms.
+    """
     if is_elected:
         term = facts.leadership.term or (facts.state.term or 0) + 1
     elif _do_commits_show_election(facts):
@@ -298,7 +305,7 @@ def _do_commits_show_election(facts: _OutageFacts) -> bool:
 
 
 def _begin_with_silence(facts: _OutageFacts) -> Outage:
-    """Create an outage for a cluster in which too many members have stopped responding.
+    """Create an outage for a cluster in which fewer than a quorum of voters still respond to the monitor.
 
     If the cluster was busy, the outage starts at its last write. Otherwise, it starts when the members went silent.
     """
@@ -342,8 +349,9 @@ def _begins_with_last_write(facts: _OutageFacts) -> bool:
 def _is_followed_by_pause(advance: WriteProgress, facts: _OutageFacts) -> bool:
     """Return whether a member's status confirms that writes paused after the write observed in `advance`.
 
-    The member must have caught up with that write. Its status must be newer than the write by the minimum pause
-    (`min_pause_ns`), or merely no older if it reports having no leader. Pushed role changes do not count.
+    The status must show that the member has caught up with that write, and must be at least `min_pause_ns` later. If
+    the member reports having no leader, no wait is needed: any status from the time of the write onwards is enough.
+    Role changes that a server pushes do not count as statuses.
     """
     for status in filter(None, map(facts.evidence.status, facts.evidence.valid_observers)):
         wait_ns = 0 if status.has_leader is False else facts.min_pause_ns
@@ -353,9 +361,13 @@ def _is_followed_by_pause(advance: WriteProgress, facts: _OutageFacts) -> bool:
 
 
 def _is_begin_seen(facts: _OutageFacts) -> bool:
-    """Return whether the monitor observed the start of the outage, rather than finding it already under way.
+    """Return whether the monitor observed the start of a new outage, rather than finding it already under way.
 
-    True if the monitor would have detected an outage that started before the assumed earliest start.
+    False in any of these cases:
+
+    - There is no lower bound on the start, such as an earlier write.
+    - The servers provide metrics, but the monitor has only just connected and has seen no write before the outage.
+    - The outage is a completed election that could have happened during a gap in monitoring data.
     """
     evidence = facts.evidence
     # A monitor that has just connected cannot know whether writes were stalled already.
@@ -367,17 +379,17 @@ def _is_begin_seen(facts: _OutageFacts) -> bool:
 
 
 def _has_late_write(outage: Outage, facts: _OutageFacts) -> bool:
-    """Return whether a write was observed after the assumed start of a leaderless outage.
+    """Return whether a write was observed after the recorded start of a leaderless outage.
 
-    Such a write is attributed to the old leader, so the outage may have started later than assumed. Always False once
-    the outage has a confirmed minimum duration.
+    The recorded start is an estimate. A later write is attributed to the old leader, which means that the estimate
+    could be too early. Always False once the outage has a confirmed minimum duration.
     """
     is_undated = outage.is_leaderless and not outage.shortest_ns
     return is_undated and any(advance.at_ns > outage.began_ns.latest for advance in facts.advances)
 
 
 def _beginning_after(outage: Outage, advance: WriteProgress) -> Outage:
-    """Return the outage with its latest possible start moved to `advance`, a write seen after the assumed start."""
+    """Return the outage with its latest possible start moved to `advance`, a write seen after the recorded start."""
     until_ns = max(outage.lasted_until_ns, advance.at_ns)
     return replace(
         outage,
@@ -391,9 +403,10 @@ def _beginning_after(outage: Outage, advance: WriteProgress) -> Outage:
 
 
 def _certainty(outage: Outage, facts: _OutageFacts) -> Certainty:
-    """Return how certain it is that writes were down, given the outage so far and the current reports.
+    """Return how certain it is that the whole cluster could not write, given the outage so far and the current reports.
 
-    A new outage starts as confirmed, and is downgraded if the reports are inconclusive.
+    An outage is confirmed by default, and is downgraded if the reports are inconclusive. Conclusive reports confirm it
+    again later, but only if nothing was written in the meantime.
     """
     if facts.verdict.is_probably_stopped:
         is_only_silence = outage.certainty is Certainty.SUSPECTED and not facts.verdict.blocked
@@ -467,9 +480,14 @@ def _end_with_write(outage: Outage, advance: WriteProgress, facts: _OutageFacts)
 def _election_until_ns(since_ns: int, advance: WriteProgress, facts: _OutageFacts) -> int:
     """Return the latest time at which an election is known to have blocked writes, or 0 if unknown.
 
-    This is for elections that were only noticed after they ended. A lack of commits is not enough, because the clients
-    may have been idle. The time is therefore taken only from statuses that arrived just before the new term or that
-    show entries waiting to be committed.
+    If an election is only noticed after it ended, its duration has to be reconstructed. A lack of commits is not
+    enough, because the clients could have been idle. The time is therefore taken only from statuses that arrived just
+    before the new term or that show entries waiting to be committed.
+
+    Args:
+        since_ns: The latest possible start of the outage.
+        advance: The first write after the election.
+        facts: The inputs for this evaluation.
     """
     evidence = facts.evidence
     statuses = [status for node in evidence.valid_observers for status in statuses_of(evidence, node)]
@@ -486,9 +504,12 @@ def _election_until_ns(since_ns: int, advance: WriteProgress, facts: _OutageFact
 def _is_cluster_wide_pause(advance: WriteProgress, facts: _OutageFacts) -> bool:
     """Return whether the whole cluster, not just the observed members, paused before the write in `advance`.
 
-    True if the voters that are neither reporting nor known to be lost are too few to form a quorum. Otherwise, the
-    commit index or revision must have risen by at most one more than its largest earlier step. A partitioned minority
-    would show a large jump when it catches up.
+    The observed members could have been a partitioned minority while the others kept writing. Either of these
+    conditions rules that out:
+
+    - The voters that are neither reporting nor known to be lost are too few to form a quorum.
+    - The commit index or revision did not jump, as it would when a minority catches up. An increase counts as a jump
+      if it exceeds the largest earlier increase by more than one.
     """
     evidence = facts.evidence
     lost = {node for node, member in facts.state.health.members.items() if member.is_lost}
@@ -521,10 +542,13 @@ def _has_working_leader(outage: Outage, facts: _OutageFacts) -> bool:
 
 
 def _has_new_term_committed(outage: Outage, facts: _OutageFacts) -> bool:
-    """Return whether a write in the new term shows that the election behind `outage` is over.
+    """Return whether a write in the new term shows that the election that caused `outage` is over.
 
-    The recent writes must also include an earlier term, and the last one must not predate the outage's earliest start.
-    Applies only to elections noticed after they ended, so it is False once the outage has a confirmed minimum duration.
+    This check is for elections that were only noticed after they ended. It is always False for an outage that was seen
+    in progress and so has a confirmed minimum duration.
+
+    The recent writes must start in an earlier term and end in the current term. The last write must not predate the
+    outage's earliest possible start.
     """
     if outage.shortest_ns or not facts.advances:
         return False

@@ -42,10 +42,14 @@ def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, Memb
 
 
 def _keep_lost(member: MemberHealth, evidence: Evidence) -> MemberHealth:
-    """Carry over a member's unreachable or partitioned state and failure time until it is seen to recover.
+    """Keep a previously lost (unreachable or partitioned) member lost until it is seen to recover.
 
-    The state is also cleared if a recovery could not be seen, because this member is not monitored or no member is
-    reporting.
+    The member also keeps its original failure time. It is not kept lost if the monitor would be unable to see a
+    recovery, for example because the member is not monitored or no member is reporting.
+
+    Args:
+        member: The member's health according to the current reports alone.
+        evidence: The current reports, and the cluster state with the member's previous health.
     """
     before = evidence.state.health.members.get(member.id)
     if before is None or not before.is_lost:
@@ -67,8 +71,12 @@ def _is_unreported(member: MemberHealth, evidence: Evidence) -> bool:
 def _is_too_early(lost: MemberHealth, member: MemberHealth, evidence: Evidence) -> bool:
     """Return whether it is too early to accept that a recently lost member has recovered.
 
-    A new leader takes a moment to notice that a peer is missing, so the member may briefly appear not to be lost.
-    `lost` is the member's previous health, and `member` is its current assessment.
+    A new leader takes a moment to notice that a peer is missing. Until then, its reports can look like a recovery.
+
+    Args:
+        lost: The member's previous health, which was unreachable or partitioned.
+        member: The member's health according to the current reports alone.
+        evidence: The members' current reports.
     """
     if evidence.now_ns - _checked_ns(lost) > evidence.cut_off_ns + NS:
         return False

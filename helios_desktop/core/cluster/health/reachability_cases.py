@@ -48,12 +48,13 @@ class Case(NamedTuple):
 
     Attributes:
         holds: Predicate for the case, evaluated only if no earlier case matches.
-        text: Message template appended to the member's name. `{m}` is the `MemberFacts` instance.
+        text: Message template appended to the member's name, such as `does not respond to {m.reporter}`. `{m}` is the
+            `MemberFacts` instance.
         shown_by: Returns the observation to cite as evidence.
         since_ns: Returns the failure time, if known. A member that had already failed keeps its first failure time.
         may_hang: Whether a hung member could also match this case. If so, a member that appears hung is reported as
             unreachable instead of partitioned.
-        is_begin_seen: Whether the failure's start was observed. If not, it may have been long before `since_ns`.
+        is_begin_seen: Whether the failure's start was observed. If not, it could be long before `since_ns`.
     """
 
     name: str

@@ -19,7 +19,8 @@ def find_reporter(node: str, evidence: Evidence, leadership: Leadership) -> str:
     Without a leader, a peer that reports on `node` could itself be partitioned. The first matching rule applies:
 
     - If `node` is reporting too, the peer qualifies only if it gets responses from other members and `node` does not.
-    - If `node` is already marked as unreachable or partitioned, or is monitored directly, any peer qualifies.
+    - Any peer qualifies if `node` is already marked as unreachable or partitioned, or if the monitor is also trying
+      and failing to get reports from it.
     - Otherwise, the peer qualifies only if its own peers failed independently, which a partition would not cause.
 
     Args:
@@ -44,11 +45,12 @@ def find_reporter(node: str, evidence: Evidence, leadership: Leadership) -> str:
 
 
 def _has_independent_peer_failures(reporter: str, evidence: Evidence) -> bool:
-    """Return whether a member's peers failed independently, which suggests that the member is not partitioned.
+    """Return whether the peers of `reporter` failed independently, which suggests that it is not partitioned itself.
 
-    True if the peers failed in different ways: requests to some hang, while requests to others are refused. For a
-    leader, failures at different times also count. By contrast, a partitioned member loses all peers at once and in the
-    same way: even peers that used to refuse its connections go silent.
+    A partitioned member loses all peers at once and in the same way: even peers that used to refuse its connections go
+    silent. Failures therefore count as independent if requests to some peers hang while others are refused. If
+    `reporter` is a leader, failures at different times also count.
+
     See the recordings `go-only-leader-watched` and `go-only-leader-watched-and-cut-off`.
     """
     precision_ns = evidence.capabilities.status_period_ns + NS  # a refusal only has its report's timestamp

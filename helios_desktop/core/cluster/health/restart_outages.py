@@ -60,7 +60,12 @@ def with_restart_outages(evidence: Evidence, outages: tuple[Outage, ...]) -> tup
 
 
 def _downtimes(evidence: Evidence, outages: Sequence[Outage]) -> list[_Downtime]:
-    """Return each voter's last downtime, if any. Voters observed to be unable to write count as down."""
+    """Return the last downtime of each voter that has one.
+
+    A downtime is normally the period before a restart. However, a running voter that cannot write is just as
+    unavailable. If the last of `outages` is only known to have affected the observed members, it therefore counts as
+    the downtime of each voter that has been reporting since it started.
+    """
     by_voter: dict[str, _Downtime] = {}
     for change in evidence.state.changes:
         if change.kind != "restarted" or change.node not in evidence.voters:
@@ -101,8 +106,14 @@ def _before_restart(evidence: Evidence, restart: MemberChange) -> _Downtime | No
 def _has_start_ended_silence(evidence: Evidence, observer: ObserverState, silent_ns: int, started_ns: int) -> bool:
     """Return whether a gap in a member's reports can be attributed to its process being down.
 
-    True if the reports resumed soon after the process started at `started_ns`. Otherwise, the gap could be due to a
-    network or login problem on the monitor's side.
+    True if the reports resumed soon after the process restarted. Otherwise, the gap could be due to a network or login
+    problem on the monitor's side.
+
+    Args:
+        evidence: The cluster state, with its gaps in monitoring data.
+        observer: The member's own server.
+        silent_ns: The time by which the member had stopped reporting.
+        started_ns: The start time of the member's new process.
     """
     if (observer.connection.opened_ns or 0) - started_ns > _RECONNECT_NS:
         return False
@@ -137,7 +148,13 @@ def _may_have_written(evidence: Evidence, downtime: _Downtime) -> bool:
 
 
 def _confirm_outage(outage: Outage, downtime: _Downtime, evidence: Evidence) -> Outage:
-    """Confirm an observed outage and adjust its bounds, using a known period without a quorum."""
+    """Confirm an observed outage and adjust its bounds to `downtime`, a period known to have had no quorum.
+
+    The outage is returned unchanged in two cases:
+
+    - It already has a confirmed minimum duration, and the downtime did not start earlier.
+    - It is unconfirmed and outlasted the downtime by more than `STARTUP_NS`, so the restarts do not explain it.
+    """
     earliest_ns, since_ns = outage.began_ns
     was_down_earlier = downtime.since_ns < since_ns
     is_known_already = outage.is_proved and outage.shortest_ns and not was_down_earlier

@@ -81,7 +81,7 @@ def _with_earlier_loss(spans: Spans, member: MemberHealth, now_ns: int) -> Spans
 def rename_role_spans(spans: Mapping[str, Spans], old: str, new: str) -> Mapping[str, Spans]:
     """Return the role histories in `spans` with the member `old` renamed to `new`.
 
-    Earlier history stored under `new` is preserved.
+    If `new` already has a history, the spans that started before the history of `old` are kept in front of it.
     """
     if old not in spans:
         return spans

@@ -1,7 +1,8 @@
 """Detect high latency and packet loss on the network links between the leader and its followers.
 
-Request counters are cumulative over the process lifetime, so only the delta between two reports reflects current
-conditions. Timings cover the last hundred requests (wire.md §3.5), so they cannot be combined with the counters.
+The leader reports request counters and round-trip times for each follower. The two cover different periods, so they
+cannot be combined. Round-trip times cover the last hundred requests (wire.md §3.5). Counters cover the process
+lifetime, so only the delta between two reports reflects current conditions.
 """
 
 import math
@@ -23,9 +24,10 @@ nodes of the Go implementation often exceeded it on a busy machine.
 """
 _TIMES_FASTEST: Final = 4  # heuristic: relative to the link's best time, so that long-distance links are not flagged
 _ALWAYS_SLOW_MS: Final = 350.0
-"""Round-trip time that always counts as slow.
+"""Round-trip time at or above which the network link from the leader to a follower always counts as slow.
 
-Shorter times can be normal between continents, so they count only if the link used to be much faster.
+Times between `_SLOW_MS` and this limit can be normal between continents. They count as slow only if the link used to be
+much faster.
 """
 MIN_DURATION_NS: Final = 5 * NS // 2
 """Time for which round trips must stay slow to be reported, which filters out isolated spikes.
@@ -51,7 +53,7 @@ class Interval(NamedTuple):
         at_ns: The time of the later report.
         answered: The number of successful requests.
         failed: The number of failed requests.
-        typical_ms: The typical round trip of the last hundred requests, or 0 if unknown.
+        typical_ms: The typical (normally median) round-trip time of the last hundred requests, or 0 if unknown.
         is_slow: Whether `typical_ms` counts as slow for this link.
         latest_report: The leader's most recent report on the link, as evidence for a finding.
     """
@@ -66,9 +68,10 @@ class Interval(NamedTuple):
 
     @property
     def delay_ns(self) -> int:
-        """Delay before a latency change shows in the typical round-trip time.
+        """Estimated time that a latency change takes to show in the typical round-trip time, capped at `_MAX_DELAY_NS`.
 
-        The statistic covers the last 100 requests, so it changes only after half of them have been replaced.
+        The typical time covers the last 100 requests, so it changes only after half of them have been replaced. The
+        estimate is the time that this takes at the interval's response rate.
         """
         return min(_MAX_DELAY_NS, _HALF_OF_SAMPLES * (self.at_ns - self.since_ns) // max(1, self.answered))
 
@@ -147,7 +150,7 @@ def is_fast(intervals: Sequence[Interval], below_ms: float) -> bool:
     """Return whether a follower is currently responding quickly to the leader.
 
     The typical round trip must have been below `below_ms` in the last two intervals. `intervals` must also contain at
-    least 50 responses: the server's median covers its last 100 requests, so it would otherwise mostly reflect older
+    least 50 responses: the typical round trip covers the last 100 requests, so it would otherwise mostly reflect older
     traffic.
 
     Args:

@@ -16,10 +16,16 @@ from helios_protocol.timestamps import NS
 
 JITTER_NS: Final = NS // 5  # heuristic: statuses do not arrive exactly one period apart
 BLOCKED_NS: Final = 2 * NS
-"""Time without a leader or progress after which a member counts as blocked. Tuned on fault injection runs."""
+"""Time without a leader, or without applying an entry, before a member can count as unable to apply writes.
+
+Tuned on fault injection runs.
+"""
 STOPPED_NS: Final = 3 * NS  # tuned on fault injection runs with etcd 3.5 and 3.6
 WARM_UP_NS: Final = 6 * NS
-"""Time allowed for a member's first two metrics reports: three 2 s polling intervals."""
+"""Time allowed after connecting for a member's first two metrics samples to arrive: three 2 s polling intervals.
+
+Until they arrive, the monitor cannot tell whether writes are pending.
+"""
 REQUEST_TIMEOUT_NS: Final = 8 * NS  # etcd's default of 7 s (`ServerConfig.ReqTimeout`), plus a margin
 MIN_BACKLOG: Final = 5
 """Minimum number of entries that counts as a backlog rather than as in flight. Tuned on fault injection runs."""
@@ -40,7 +46,12 @@ def statuses_of(evidence: Evidence, node: str) -> Sequence[MemberStatus]:
 
 
 def unchanged_statuses(statuses: Sequence[MemberStatus], field: str) -> list[MemberStatus]:
-    """Return the trailing statuses in which `field` is unchanged, newest first."""
+    """Return a member's statuses since the last change in one field, newest first.
+
+    Args:
+        statuses: The member's recent statuses, oldest first.
+        field: The name of the `MemberStatus` attribute to compare, such as "commit_index".
+    """
     return list(takewhile(lambda status: getattr(status, field) == getattr(statuses[-1], field), reversed(statuses)))
 
 
@@ -54,9 +65,13 @@ def _was_late(evidence: Evidence) -> bool:
 
 
 def _unchanged_for_ns(evidence: Evidence, unchanged: Sequence[MemberStatus]) -> int:
-    """Return the duration for which a value has been unchanged.
+    """Return the duration for which a member has reported the same value, such as its commit index.
 
-    After a monitor stall, a lower bound is used, since the newest status may have been read long after it was sent.
+    After a monitor stall, the newest status may have been read long after it was sent, so a lower bound is returned.
+
+    Args:
+        evidence: The cluster state and the members' current reports.
+        unchanged: The consecutive statuses that contain the value, newest first.
     """
     if unchanged and _was_late(evidence):
         return unchanged[0].after_ns - unchanged[-1].at_ns
@@ -94,8 +109,8 @@ def is_behind(evidence: Evidence, node: str) -> bool:
 def is_starved(evidence: Evidence, node: str) -> bool:
     """Return whether a member appears CPU-starved.
 
-    Both its status and its metrics must be late, by at least `STARVED_MS`. A slow disk or an overload delays only one
-    of the two.
+    CPU starvation delays the responses to both status and metrics requests, whereas a slow disk or an overload delays
+    only one kind. Both must therefore take at least `STARVED_MS` longer than the network latency.
 
     Packet loss on the monitor's own network could also delay both, so the threshold is raised by a few round trips
     (`_RETRANSMISSION`). The round-trip time is measured to the fastest other member and capped at
@@ -116,7 +131,10 @@ def is_starved(evidence: Evidence, node: str) -> bool:
 
 
 def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
-    """Return the median delays of a member's recent statuses and metrics, or None if there are too few samples."""
+    """Return a member's median response delays for recent (status, metrics) requests, or None with too few samples.
+
+    A delay is the response time in excess of network latency.
+    """
     # More than half of the statuses must be late, because every other one competes with a metrics request.
     status_delays_ms = [status.delay_ms for status in statuses_of(evidence, node)[-6:] if status.delay_ms is not None]
     metrics_delays_ms = [measurement.delay_ms for measurement in evidence.measurements(node)[-3:]]
@@ -138,8 +156,8 @@ def recent_measurements(evidence: Evidence, node: str) -> list[Measurement]:
 def has_slow_syncs(evidence: Evidence, node: str) -> bool:
     """Return whether the member is persistently slow to sync its log to disk.
 
-    The latest syncs must average at least `SLOW_SYNC_MS`. Their combined duration must also exceed a minimum
-    (`HICCUP_MS`), so that a brief disk stall does not count.
+    A metrics sample is slow if its syncs average at least `SLOW_SYNC_MS`. Samples without syncs are skipped. The syncs
+    in the current streak of slow samples must total more than `HICCUP_MS`, so that a brief disk stall does not count.
     """
     synced = (measurement for measurement in reversed(recent_measurements(evidence, node)) if measurement.syncs)
     slow = takewhile(lambda measurement: (measurement.sync_ms or 0) >= SLOW_SYNC_MS, synced)
@@ -160,11 +178,11 @@ def has_write_backlog(evidence: Evidence, node: str) -> bool:
 def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
     """Estimate the mean wait time in seconds for writes submitted to `nodes`, using Little's law.
 
-    The estimate is the mean number of pending writes in the last three metrics samples, divided by the apply rate.
+    The queue length is the number of pending writes on all of `nodes` together. The estimate is the mean queue length
+    over the last three metrics samples, divided by the number of entries applied per second.
 
-    Return 0 if nothing is being applied, or if so few writes are pending that they may simply be in flight. To count as
-    waiting, the pending writes must total at least `MIN_WAITING` in each sample. The median total must also exceed one
-    write per node.
+    Return 0 if nothing is being applied, or if the queue is so short that its writes could simply be in flight. The
+    queue is too short if it is below `MIN_WAITING` in any sample, or if its median is at most one write per node.
     """
     counts = [[measurement.pending for measurement in evidence.measurements(node)[-3:]] for node in nodes]
     complete = [member_counts for member_counts in counts if len(member_counts) == 3]
@@ -179,8 +197,9 @@ def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
 def slow_wait_s(evidence: Evidence) -> float:
     """Return the mean wait time, in seconds, at which writes start to count as slow.
 
-    The threshold is 0.5 s plus two baseline round trips between members. Even in a healthy cluster, a write sent to a
-    follower takes those two round trips.
+    Even in a healthy cluster, a write sent to a follower takes two round trips between members. The threshold is
+    therefore `_SLOW_WAIT_S` plus twice the usual round-trip time of the slowest link. Links that are too slow to be
+    explained by distance are ignored.
     """
     # Round trips first measured after writes slowed down already include the delay, so they cannot be the baseline.
     history = evidence.state.writes
@@ -255,7 +274,8 @@ def why_blocked(evidence: Evidence, node: str) -> str:
 def _may_be_normal_election(evidence: Evidence, node: str) -> bool:
     """Return whether a member lost its leader so recently that a normal election may still be in progress.
 
-    Always False unless the member pushes role changes or is polled often enough to show the result promptly.
+    Always False unless the member pushes role changes or is polled often enough to show the election's outcome
+    promptly.
     """
     observer = evidence.observers[node]
     blocked_ns = evidence.scale_duration(BLOCKED_NS)
@@ -270,7 +290,10 @@ def _may_be_normal_election(evidence: Evidence, node: str) -> bool:
 
 
 def _why_not_applying(evidence: Evidence, node: str) -> str:
-    """Return the reason why a member's applied index is stalled, or "" if it is advancing or may just be idle."""
+    """Return the reason why a member has stopped applying entries, such as `gets nothing from its leader`.
+
+    Return "" if the member is still applying entries, or could simply be idle.
+    """
     unchanged = unchanged_statuses(statuses_of(evidence, node), "applied_index")
     if _unchanged_for_ns(evidence, unchanged) < evidence.scale_duration(BLOCKED_NS):
         return ""

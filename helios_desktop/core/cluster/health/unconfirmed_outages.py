@@ -93,8 +93,9 @@ def _has_same_leader(outage: Outage, evidence: Evidence, leadership: Leadership)
 def _has_committed_while_silent(outage: Outage, evidence: Evidence, verdict: WriteVerdict) -> bool:
     """Return whether the cluster has committed although the members blamed for the outage are still unresponsive.
 
-    Their silence is then no evidence of a lost quorum. The outage must have ended long enough ago (`_RETURN_NS`) for
-    the monitor to have reconnected to any member that recovered.
+    Such a commit shows that their silence is no evidence of a lost quorum. However, a member that has just recovered
+    also appears unresponsive until the monitor reconnects. To rule that out, the outage must have ended at least
+    `_RETURN_NS` ago.
     """
     is_same_silence = 0 < verdict.silent_ns <= outage.lasted_until_ns
     has_committed = any(advance.at_ns > outage.lasted_until_ns for advance in evidence.state.writes.advances)
@@ -105,7 +106,8 @@ def _has_committed_while_silent(outage: Outage, evidence: Evidence, verdict: Wri
 def _have_all_kept_running(outage: Outage, evidence: Evidence) -> bool:
     """Return whether every monitored voter is known to have kept running through a suspected outage.
 
-    Always False unless the cluster was idle, so that unresponsive members were the only evidence of the outage.
+    This check is for outages in an idle cluster, where unresponsive members are the only evidence. It returns False for
+    any other outage.
     """
     if outage.certainty is not Certainty.SUSPECTED:
         return False

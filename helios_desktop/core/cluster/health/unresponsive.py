@@ -15,17 +15,19 @@ from helios_protocol.timestamps import NS
 _MARGIN_NS: Final = 5 * NS // 2
 """Grace period before a server that has stopped sending counts as unresponsive.
 
-A server also stops sending when the monitor's token expires. The monitor tries to reconnect within 2 s, so the grace
-period is long enough to tell an expired token from a failed server.
+Even a healthy server stops sending when the monitor's token expires. The monitor then tries to reconnect within 2 s.
+The grace period waits for that attempt, so that an expired token is not mistaken for a failed server.
 """
 
 
 def silent_servers(evidence: Evidence) -> dict[str, ObserverState]:
     """Return the server state of each member that is unresponsive while others are reporting, keyed by node ID.
 
-    A server that has never responded cannot be matched to a member. Unmatched members therefore count as unresponsive
-    if there are enough silent, unidentified servers to account for all of them. These members are all mapped to the
-    unidentified server that failed last.
+    If a server has never responded, the monitor does not know which member it belongs to. Members without a known
+    server count as unresponsive if there are at least as many unidentified, unresponsive servers as such members. They
+    are all mapped to the unidentified server that failed last.
+
+    The result is empty if members report on their peers' reachability.
     """
     if evidence.has_peer_reports or not evidence.valid_observers:
         return {}

@@ -86,9 +86,10 @@ def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None
 
 
 def track_slow_writes(history: WriteHistory, verdict: WriteVerdict, now_ns: EpochNs) -> WriteHistory:
-    """Extend the slow-write period in `history` to `now_ns` if writes are currently slow.
+    """Return `history` with its period of slow writes updated.
 
-    The period is cleared after ten minutes without slow writes.
+    If `verdict` reports slow writes, the period is started at `now_ns` or extended to it. The period is cleared after
+    ten minutes without slow writes.
     """
     if verdict.writes is Writes.SLOW:
         return replace(history, slowed_ns=history.slowed_ns or now_ns, slow_ns=now_ns)

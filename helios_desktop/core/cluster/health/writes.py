@@ -50,7 +50,7 @@ class WriteVerdict(Struct, frozen=True, gc=False):
         writes: The write status.
         text: The user-facing message.
         blocked: Members that cannot apply writes, mapped to a reason such as `has no leader`.
-        troubled: Participating members whose client writes are delayed or failing. Only set if writes are slow.
+        troubled: The members to which delayed or failing writes are attributed. Only set if writes are slow.
         silent_ns: The time at which unresponsive members left the cluster without a quorum, or 0.
     """
 
@@ -66,7 +66,7 @@ class WriteVerdict(Struct, frozen=True, gc=False):
         """Whether writes appear blocked to this monitor, without confirmation that the whole cluster is affected.
 
         True if every member that responds is blocked, but the members that the monitor cannot reach could still form a
-        quorum. Also true if no write has been seen since an outage started.
+        quorum. Also true if an ongoing outage shows no sign of recovery, such as a write or a leader.
         """
         return self.name in ("blocked_here", "still_blocked")
 
@@ -140,7 +140,8 @@ class _WriteFacts:
     def slow_syncers(self) -> tuple[str, ...]:
         """Voters whose slow log syncs delay every commit, or an empty tuple if a quorum can be formed without them.
 
-        Progress is inferred from log sync metrics alone, because a slow disk also delays the voter's statuses.
+        A slow disk also delays a voter's statuses. The log sync metrics alone are therefore taken as evidence that the
+        voter is still writing.
         """
         slow = tuple(
             node
@@ -202,9 +203,10 @@ class _WriteFacts:
 
     @property
     def is_outage_ongoing(self) -> bool:
-        """Whether a sustained outage shows no evidence of recovery: no write, leader or stable follower.
+        """Whether an open outage has lasted at least `symptoms.STOPPED_NS` and shows no sign of recovery.
 
-        The follower role alone is not enough: in the Go implementation, a node that has just started or voted reports
+        Signs of recovery are a write, a leader, or a member that has stayed a follower in one term for `ELECTION_NS`.
+        Being a follower briefly is not enough: in the Go implementation, a node that has just started or voted reports
         itself as a follower for one election timeout, even without a leader.
         """
         evidence = self.evidence
@@ -277,10 +279,12 @@ class _WriteFacts:
 
     @property
     def stalled_since(self) -> bool:
-        """Whether writes have stalled since the last observed write.
+        """Whether an ongoing outage started after the last observed write, making that write outdated as evidence.
 
-        Requires an ongoing outage that started after that write. The stall must also be confirmed, either by recent
-        reports or by a member that claims to be leader but cannot apply writes.
+        One of the following must also hold:
+
+        - Recent reports still showed the outage, and it is neither leaderless nor inferred from unresponsive members.
+        - A member that claims to be the leader cannot apply writes.
         """
         evidence = self.evidence
         advances = self.history.advances
@@ -311,10 +315,10 @@ class _WriteFacts:
 
     @property
     def ended_with_leader(self) -> bool:
-        """Whether writes may have ended when the leader stopped reporting.
+        """Whether recent writes are inconclusive because the leader has stopped reporting.
 
-        True if the leader's status is overdue, and all recent writes may predate the time at which it was due. Those
-        writes then do not show that the cluster can still write.
+        True if the leader's status is overdue, and none of the writes is known to have happened after the status was
+        due. The writes then do not show that the cluster can still write.
         """
         leader = self.leadership.leader or ""
         observer = self.evidence.observers.get(leader)
@@ -326,10 +330,10 @@ class _WriteFacts:
 
     @property
     def leader_has_gone(self) -> bool:
-        """Whether writes may have ended with the previous leader's tenure.
+        """Whether recent writes are inconclusive because the previous leader's tenure has ended.
 
-        True if the leader is now unknown, and all recent writes may have come from the previous leader. Those writes
-        then do not show that the cluster can still write.
+        True if the current leader is unknown, and none of the writes is known to have happened after that tenure. The
+        writes then do not show that the cluster can still write.
         """
         last = self.evidence.last_leadership
         if last is None or self.leadership.leader is not None or self.quiet_ns > commits.MAX_GAP_NS:
@@ -367,7 +371,8 @@ class _WriteFacts:
     def sees_only_followers(self) -> bool:
         """Whether the monitor sees only followers, but a write in the latest term implies that they had a leader.
 
-        Members still in an earlier term are ignored. Always False if followers name their leader in their statuses.
+        This inference is only for servers whose statuses do not name the leader. For other servers, the value is False.
+        Members still in an earlier term are ignored.
         """
         observers = self.evidence.valid_observers.values()
         term = max(observer.report.latest_term or 0 for observer in observers)
@@ -385,19 +390,23 @@ class _WriteFacts:
         """Whether the last observed write is recent enough to show that the cluster can write now.
 
         The limit is 2 s (longer if polling has been slowed down), plus one status period while there is a working
-        leader. Always False if a busy cluster has stopped committing.
+        leader. Always False if writes used to be frequent and the next commit is overdue.
         """
         period_ns = self.evidence.capabilities.status_period_ns if self.has_working_leader else 0
         return self.quiet_ns <= period_ns + self.evidence.scale_duration(2 * NS) and not self.has_paused
 
     @cached_property
     def has_paused(self) -> bool:
-        """Whether a previously busy cluster has stopped committing."""
+        """Whether a cluster that had frequent writes has gone unusually long without a commit."""
         return commits.have_commits_ended(self.evidence)
 
     @cached_property
     def troubled(self) -> tuple[str, ...]:
-        """Members that are causing writes to be delayed or to fail."""
+        """IDs of the members to which delayed or failing writes are attributed.
+
+        The first match wins: a CPU-starved leader, voters that show delayed or failing writes themselves, or a leader
+        that needs a slow or lossy network link to reach a majority.
+        """
         evidence = self.evidence
         leader = self.leadership.leader
         if leader and symptoms.is_starved(evidence, leader):
@@ -431,7 +440,11 @@ class _WriteFacts:
 
     @property
     def wrote_on_time(self) -> bool:
-        """Whether the last write is recent enough that the next is not yet overdue."""
+        """Whether the last write is recent enough that the next is not yet overdue.
+
+        The next write is expected within the usual pause between writes or one status period, whichever is longer, plus
+        a 2 s margin.
+        """
         return self.quiet_ns <= max(self.evidence.capabilities.status_period_ns, self.usual_pause_ns) + 2 * NS
 
     @property
@@ -463,8 +476,9 @@ class _WriteFacts:
     def paused_unmeasured(self) -> bool:
         """Whether a pause in writes could mean either a stall or idle clients, because metrics are missing.
 
-        True if regular writes stopped recently (within `_SUSPICIOUS_NS`), and no participating member has current
-        metrics to show whether writes are pending. Always False for servers that do not support metrics.
+        True if regular writes stopped recently (within `_SUSPICIOUS_NS`), and no member has current metrics to show
+        whether writes are pending. Members that are unreachable, partitioned, leaderless or not reporting are ignored.
+        Always False for servers that do not support metrics.
         """
         evidence = self.evidence
         is_history_full = len(self.history.advances) == KEPT_ADVANCES
@@ -474,7 +488,7 @@ class _WriteFacts:
 
     @property
     def quiet_text(self) -> str:
-        """User-facing message with the time since the last observed write."""
+        """User-facing message for an idle cluster, such as `No writes for 14 s.` or `No writes seen yet.`."""
         evidence = self.evidence
         seen_ns = idle_ns(evidence.state)
         is_pause_seen = self.has_paused and seen_ns == self.quiet_ns
@@ -490,7 +504,7 @@ def idle_ns(state: ClusterState) -> int:
 
 
 def idle_text(state: ClusterState) -> str:
-    """Format the cluster's idle time as a user-facing message."""
+    """Format the cluster's idle time as a user-facing message, such as `No writes for 3 min 5 s.`."""
     return f"No writes for {age_text(idle_ns(state))}."
 
 
@@ -577,7 +591,13 @@ def _is_majority_late(evidence: Evidence, leader: str, members: Mapping[str, Mem
 
 
 def _find_troubled(evidence: Evidence, active: Sequence[str], blocked: Mapping[str, str]) -> tuple[str, ...]:
-    """Return the participating voters (`active`) whose metrics and statuses show delayed or failing writes."""
+    """Return the IDs of the voters whose metrics and statuses show delayed or failing writes.
+
+    Args:
+        evidence: The cluster state and the members' current reports.
+        active: The voters to check: those that are reporting and not unreachable, partitioned or leaderless.
+        blocked: The members that cannot apply writes at all, mapped to the reason.
+    """
     unblocked = [node for node in active if node not in blocked]
     writers = unblocked or active
     are_all_slow = all(

@@ -42,7 +42,7 @@ def history_limit(state: ClusterState) -> int:
 
 
 def names_with_history(store: SeriesStore) -> set[str]:
-    """Return the names of the custom metrics that are being sampled."""
+    """Return the names of the custom metrics whose history is currently being recorded."""
     return {key.name for key, series in store.of_kinds("gauge", "counter") if series.is_lasting}
 
 
@@ -54,9 +54,13 @@ def choose_metrics(store: SeriesStore, state: ClusterState, names: Collection[st
 
 
 def sample_metrics(store: SeriesStore, before: ClusterState, after: ClusterState, observer: ObserverState) -> None:
-    """Record the metric samples that a server sent between two states.
+    """Record the custom metrics that a server has just sent, and end the series of its stale metrics.
 
-    Also end the series of any of the server's metrics that have become stale.
+    Args:
+        store: The time series to update.
+        before: The cluster state before the latest update.
+        after: The cluster state after the update.
+        observer: The server's state in `after`.
     """
     old_observer = before.observers.get(observer.name) or ObserverState(observer.name)
     is_sent = observer.report.metrics is not old_observer.report.metrics
@@ -134,7 +138,7 @@ def _sample(
 
 
 def _wanted_names(state: ClusterState, ranked_names: Sequence[str]) -> set[str]:
-    """Return the names of the metrics to sample, up to the limit on metrics with a history.
+    """Return the names of the metrics whose history should be recorded, up to the cluster's limit (`history_limit`).
 
     `ranked_names` take priority. Any remaining capacity is filled with other metrics, in the order the servers sent
     them.
@@ -178,9 +182,10 @@ def _sample_server(store: SeriesStore, state: ClusterState, observer: ObserverSt
 
 
 def _add_delay(store: SeriesStore, state: ClusterState, observer: ObserverState, at_ns: int) -> None:
-    """Record the transit delay of a server's metrics message.
+    """Record the estimated transit delay of the metrics message that arrived from a server at `at_ns`.
 
-    To save space, all of the server's counters share one delay series, which gets a sample only when the delay changes.
+    Counter rates use the delay to convert arrival times to send times. To save space, all of the server's counters
+    share one delay series, which gets a sample only when the delay changes.
     """
     key = SeriesKey("delay", "", "value", observer.name)
     delay_s = round(observer.metrics_clock.delay_ns / NS, 3)
@@ -192,10 +197,10 @@ def _add_delay(store: SeriesStore, state: ClusterState, observer: ObserverState,
 def _add_total(
     store: SeriesStore, state: ClusterState, observer: ObserverState, key: SeriesKey, total: SentMetric
 ) -> None:
-    """Record a sample of a counter's total.
+    """Append a counter's cumulative value, `total`, to the series `key`.
 
-    A value that the gateway resent is of unknown age, so a rate computed from it would be wrong. Such a value is
-    separated from the regular samples by a break in the series.
+    A gateway sometimes repeats an earlier metrics message and marks it as resent. A resent value is of unknown age, so
+    a rate computed from it would be wrong. It is therefore separated from the regular samples by a break in the series.
     """
     is_resent = total.at_ns == observer.resent_ns
     history = store.get(key)

@@ -45,7 +45,8 @@ class LeadershipInterval(Struct, frozen=True, gc=False):
         until_ns: The end time, or `state.now_ns` if ongoing.
         is_known: Whether the leader, or the absence of one, is confirmed.
         outage: For a leaderless period, the corresponding outage. The interval covers only the time that was certainly
-            leaderless, so display `outage.text` as the duration.
+            leaderless, so its length can understate the outage. Display `outage.text` instead, which gives a range such
+            as `0.9 to 2.1 s`.
         is_blind: Whether the leader is unknown because no server sent a status.
     """
 

@@ -27,9 +27,10 @@ from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
 
 _CATCH_UP_NS: Final = 300 * NS
-"""Lookback window for the highest reported commit index. A node below that index is considered to be catching up.
+"""Lookback window for deciding whether a node is catching up, which must not count towards the commit rate.
 
-Older reports are ignored because, after a data loss, the node may never reach their index.
+A node is catching up if its commit index is below the highest index reported within this window. Older reports are
+ignored because, after a data loss, the node might never reach their index.
 """
 _REGULAR: Final[tuple[SeriesKind, ...]] = ("rpc", "peer", "round_trip", "commit_rate", "measured")
 
@@ -80,7 +81,15 @@ def _add_reported(
     observer: ObserverState,
     observation: Observation,
 ) -> None:
-    """Record samples for a server's newly reported metrics, latency or status."""
+    """Record samples for a server's newly reported metrics, latency or status.
+
+    Args:
+        store: The cluster's series.
+        state: The cluster's state after the message was applied.
+        old_observer: The server's state before the message, or None if the server was unknown.
+        observer: The server's state afterwards. It is compared with `old_observer` to find the new values.
+        observation: The message, which provides the arrival time.
+    """
     last_latency = None if old_observer is None else old_observer.report.latency
     last_status = None if old_observer is None else old_observer.report.status
     latency = observer.report.latency
@@ -200,7 +209,7 @@ def _add_lags(store: SeriesStore, before: ClusterState, after: ClusterState) -> 
 
 
 def _add_measured(store: SeriesStore, state: ClusterState, observer: ObserverState, at_ns: int) -> None:
-    """Record a server's current value for each graph that a rule declares, whatever the server's role.
+    """Record a server's current value for each graph that a diagnosis rule declares, whatever the server's role.
 
     If the server is the leader, also record its round-trip time to each peer.
     """
@@ -243,10 +252,15 @@ def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverSt
 
 
 def _slow_valid_s(interval_ns: int) -> float | None:
-    """Return how many seconds a sample stays valid if its server reports only every `interval_ns`.
+    """Return how many seconds a sample stays valid if its server reports unusually rarely.
 
-    Return None if `interval_ns` is at most twice the standard status period, because the default validity is then long
-    enough.
+    By default, a sample expires after three missed sampling periods. That can be too soon for such a server.
+
+    Args:
+        interval_ns: The time between the server's reports.
+
+    Returns:
+        The validity period, or None to use the default if the interval is at most twice the standard status period.
     """
     return valid_for_s(interval_ns) if interval_ns > 2 * STATUS_PERIOD_NS else None
 
@@ -268,7 +282,15 @@ def _highest_commit_before(state: ClusterState, at_ns: int) -> int:
 
 
 def _has_rejoined(before: ObserverState, after: ObserverState) -> bool:
-    """Return whether a follower has just rejoined, in which case its commit index jumps as it catches up."""
+    """Return whether a follower has just rejoined the cluster, so that its commit index jumps as it catches up.
+
+    A follower counts as rejoined if its previous status followed a long silence, reported no leader or had a different
+    term.
+
+    Args:
+        before: The server's state before its latest status.
+        after: The server's state with that status applied.
+    """
     if after.report.has_role(Role.LEADER) or not before.report.statuses:
         return False
     previous = before.report.statuses[-1]
@@ -282,10 +304,14 @@ def _add_term(store: SeriesStore, state: ClusterState, now_ns: int) -> None:
 
 
 def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKind, str, str, Stats | None]]:
-    """Yield kind, name, RPC and statistics for each series that has a new measurement.
+    """Compare a server's two consecutive latency reports, and yield the newly measured statistics.
 
     Percentiles cover the last 100 RPCs regardless of age. A gateway therefore repeats stale values while a peer is
     unresponsive, and repeats vote latencies until the next election. These repeated values are skipped.
+
+    Yields:
+        The `kind`, `name` and `rpc` fields of a `SeriesKey`, followed by the statistics. For example, `("peer", "n2",
+        "request_vote", stats)` is the latency of vote requests to n2.
     """
     old_peers = before.peers or {}
     peers = after.peers or {}
@@ -357,8 +383,8 @@ def _find_fallback_observer(state: ClusterState) -> ObserverState | None:
 def _follower_key_observer(state: ClusterState, observer: ObserverState) -> str | None:
     """Return the server name under which to store a follower's samples, or None to skip them.
 
-    The samples are skipped while the leader is reporting. They are also skipped if the follower is stopped or has not
-    reported a role.
+    A follower's samples are only a fallback, so they are skipped while the leader is reporting. They are also skipped
+    if the follower is stopped or has not reported a role.
     """
     has_leader = any(
         other.node is not None and other.node == state.health.leader and not other.freshness.is_stale

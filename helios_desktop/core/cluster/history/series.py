@@ -1,4 +1,8 @@
-"""Bounded time series backing one graph line. Every sample comes from a message and is stored only once."""
+"""Bounded time series backing one graph line.
+
+Every sample comes from a message and is stored only once. Its value counts as current for a time called its validity
+period. If the value expires before the next sample arrives, the line has a gap.
+"""
 
 import math
 from array import array
@@ -19,7 +23,7 @@ from helios_protocol.topics import Topic
 CAPACITY: Final = 14_400
 """Maximum number of samples per series: four hours at one sample per second."""
 ROUND_TRIP_VALID_S: Final = 45.0
-"""Validity period of a peer round-trip time, which etcd publishes only every 30 s."""
+"""Time for which a peer's round-trip measurement counts as current. etcd publishes a new one only every 30 s."""
 MEAN_VALID_S: Final = 45.0
 """Validity period of a histogram mean. Histograms that are not pushed are polled every 30 s."""
 MIN_VALID_S: Final = 1.5 * STATUS_PERIOD_S
@@ -68,7 +72,7 @@ TOPICS: Final[Mapping[SeriesKind, Topic]] = {
     "term": Topic.STATUS,
     **dict.fromkeys(METRIC_KINDS, Topic.CUSTOM_METRICS),
 }
-"""Topic required by each series kind. No samples are recorded while the topic is turned off."""
+"""Subscription topic that supplies each kind of series. No samples are recorded while the topic is turned off."""
 
 
 class SeriesKey(Struct, frozen=True, order=True):
@@ -163,10 +167,13 @@ class SeriesTail(Struct, frozen=True, gc=False, omit_defaults=True):
     def split(self, time_s: float, known: "SeriesTail | None") -> "tuple[SeriesTail, SeriesTail]":
         """Split the tail into the samples before `time_s` and the rest.
 
+        If the tail has expiry times, the later part also repeats the last earlier sample, whose value might still be
+        current.
+
         Args:
-            time_s: Seconds since the Unix epoch.
-            known: Samples known to belong to the earlier part, or None. Used to break ties: if `known` has N samples at
-                exactly `time_s`, the first N samples at that time go into the earlier part.
+            time_s: Seconds since the Unix epoch. By default, samples at exactly this time go into the later part.
+            known: Samples known to belong to the earlier part, or None. If N of them are at exactly `time_s`, this
+                tail's first N samples at that time go into the earlier part.
 
         Raises:
             ValueError: The bytes are not floats.
@@ -280,7 +287,7 @@ class Series:
 
     @property
     def is_full(self) -> bool:
-        """Whether older samples may have been dropped."""
+        """Whether the series has reached its sample limit, so that older samples might already have been dropped."""
         return len(self) >= self._limit
 
     @property
@@ -309,9 +316,13 @@ class Series:
         return self.ends_s.get(self.last_s) == math.inf
 
     def tail(self, since_version: int) -> SeriesTail:
-        """Return the retained samples added since `since_version`. Pass 0 for all samples.
+        """Return the recently added samples that are still in memory, for storing in a checkpoint.
 
         The last sample is always included, so that a reader starting from this tail knows the current value.
+
+        Args:
+            since_version: An earlier value of the `version` change counter, to select the samples added since then.
+                Pass 0 for all samples.
         """
         count = min(max(1, self.version - since_version), len(self))
         times = self.times_s[len(self) - count :]
@@ -453,7 +464,10 @@ def is_heartbeat(rpc: str) -> bool:
 
 
 def metric_kind(metric: Metric) -> SeriesKind:
-    """Return "counter" for a monotonic metric, including a histogram's count, and "gauge" otherwise."""
+    """Return the kind of series that stores a custom metric's reported value.
+
+    The kind is "counter" for a monotonic value, including a histogram's count, and "gauge" otherwise.
+    """
     return "counter" if metric.type == "counter" or metric.is_distribution else "gauge"
 
 

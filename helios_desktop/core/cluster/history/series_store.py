@@ -111,7 +111,8 @@ class SeriesStore:
             state: The cluster state, used to check for gaps and subscriptions.
             observer: The server that reported the value, or None for a cluster-wide value.
             at_ns: The message's arrival time.
-            source: An optional label for the value's origin. Changing it starts a new segment.
+            source: An optional label, such as the ID of the leader that a lag is measured against. If it differs from
+                the previous sample's label, no line connects the two samples.
             valid_s: The value's validity period, which may be infinite. With None, it expires after three missed
                 samples.
         """
@@ -146,7 +147,14 @@ class SeriesStore:
 
 
 def _has_gap(state: ClusterState, observer: ObserverState | None, series: Series) -> bool:
-    """Return whether there was a data gap since the last sample. Pass `observer=None` for cluster-wide series."""
+    """Return whether the monitor was without data at any time since the series' last sample.
+
+    Args:
+        state: The cluster state, which records the periods without data.
+        observer: The server that supplies the series. Pass None for a cluster-wide series, which only has a gap if no
+            server sent a status.
+        series: The series to check.
+    """
     if observer is None:
         # Cluster-wide series only have a gap if no server sent a status.
         if not state.blind_spans:
@@ -161,10 +169,10 @@ def _has_gap(state: ClusterState, observer: ObserverState | None, series: Series
 
 
 def origin_of(observer: ObserverState) -> str:
-    """Return a label that identifies the source of a server's samples.
+    """Return a label that identifies who reported a sample. Graphs only connect samples with the same label.
 
-    Behind a load balancer, the label includes the node ID, so that samples from different nodes are not joined into one
-    line.
+    The label contains the server's name. Behind a load balancer, different nodes respond under that name, so the label
+    also includes the node ID, as in "gateway n2".
     """
     return f"{observer.name} {observer.node if observer.is_balanced else ''}"
 
@@ -172,7 +180,7 @@ def origin_of(observer: ObserverState) -> str:
 # --- Checkpoints ------------------------------------------------------------------------------------------------------
 
 Versions = Mapping[SeriesKey, int]
-"""The version of each series."""
+"""Snapshot of each series' change counter (`Series.version`), used to find the samples added later."""
 
 _Samples = list[tuple[SeriesKey, SeriesTail]]
 _encode: Final = msgspec.msgpack.Encoder().encode
@@ -215,8 +223,8 @@ def split_samples(samples: bytes, at_ns: EpochNs, known: bytes = b"") -> tuple[b
     Args:
         samples: Bytes from `new_samples`.
         at_ns: The time to split at.
-        known: Encoded samples known to belong to the earlier part. Any other sample at exactly `at_ns` goes into the
-            later part.
+        known: The encoded samples of a checkpoint taken at `at_ns`, if any. A sample at exactly that time goes into the
+            earlier part if the checkpoint already has it, and into the later part otherwise.
 
     Returns:
         The earlier and the later samples, in the same encoding.
@@ -236,9 +244,9 @@ def split_samples(samples: bytes, at_ns: EpochNs, known: bytes = b"") -> tuple[b
 
 
 def longest_samples(samples: bytes, others: bytes) -> bytes:
-    """Merge two sets of encoded samples that end at the same time, keeping the longer series for each key.
+    """Merge two results of `new_samples` that end at the same time.
 
-    Both come from `new_samples`. On a tie, `samples` takes precedence.
+    If a series is in both, the copy with more samples is kept. On a tie, the first argument takes precedence.
 
     Raises:
         SamplesError: The bytes cannot be decoded.

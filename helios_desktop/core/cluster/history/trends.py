@@ -49,7 +49,10 @@ def catch_up_s(lag: SeriesLike, at_s: float) -> float | None:
 
 
 MAX_SAMPLE_SPAN_S: Final = 7.5
-"""Maximum time span that one sample covers: 1.5 status periods."""
+"""Time after a disturbance during which new samples can still reflect it: 1.5 status periods.
+
+The delay arises because a mean or rate describes the interval leading up to its sample.
+"""
 
 
 def longest_gap_s(times_s: Array, since_s: float, until_s: float) -> float:

@@ -28,7 +28,7 @@ TimeText = Callable[[EpochNs], str]
 
 
 def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns: EpochNs | None = None) -> list[Step]:
-    """Return all troubleshooting steps for an incident's main fault, then the first step for each other cause.
+    """Return all troubleshooting steps for an incident's most important fault, then the first step per other cause.
 
     Commands are for a POSIX shell. A command is omitted if one of its arguments is unknown or not safe for a shell.
 
@@ -63,7 +63,18 @@ def _affected_nodes(incident: Incident, fault: Fault) -> list[str]:
 def _fault_steps(
     fault: Fault, nodes: Sequence[str], incident: Incident, state: ClusterState, time_text: TimeText
 ) -> list[Step]:
-    """Render the advice for a fault on `nodes`. Return an empty list if this version has no rule for its cause."""
+    """Fill in the advice templates of the rule that diagnosed a fault.
+
+    Args:
+        fault: The fault to give advice for.
+        nodes: The IDs of all members with the same problem, starting with the fault's own member.
+        incident: The fault's incident, which provides the evidence and the other members' start times.
+        state: The cluster state, which provides member addresses and the cluster type.
+        time_text: The timestamp formatter.
+
+    Returns:
+        The steps, or an empty list if this version of Helios Desktop does not have the rule.
+    """
     rule = RULES.get(fault.cause)
     over_ns = fault.until_ns
     if rule is None:
@@ -102,7 +113,10 @@ def _for_all_members(advice: list[Step]) -> list[Step]:
 
 
 def _template_variables(nodes: Sequence[str], state: ClusterState) -> dict[str, str]:
-    """Return the template variables that describe `nodes` and their peers."""
+    """Return the values for the advice placeholders that describe the affected members (`nodes`) and their peers.
+
+    For example, `{node}` becomes the first member's ID, "n1", and `{host}` becomes "n1 (10.0.0.1)".
+    """
     hosts = _find_hosts(state)
     node = nodes[0] if nodes else ""
     if not node:
@@ -185,9 +199,14 @@ def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step
 
 
 def _journalctl_range(since_ns: int, over_ns: int | None) -> str:
-    """Return the journalctl options that select an incident's time range, in whole minutes.
+    """Return the journalctl options that select a fault's time range, such as `-S '2026-11-23 10:30 UTC'`.
 
-    The times are given in UTC, so that the command works regardless of the host's time zone.
+    The range is extended by a minute at each end, and seconds are omitted. The times are given in UTC, so that the
+    command works regardless of the host's time zone.
+
+    Args:
+        since_ns: The fault's start time.
+        over_ns: The fault's end time, or None to leave the range open-ended.
     """
     ends = {"-S": since_ns - _MINUTE_NS}
     if over_ns is not None:
@@ -240,9 +259,10 @@ def _lag_steps(state: ClusterState, node: str) -> Iterator[Step]:
 
 
 def _find_hosts(state: ClusterState) -> dict[str, str]:
-    """Map member IDs to host names.
+    """Map member IDs to the host names that identify the members in advice.
 
-    A member maps to its own ID if its host is unknown or shared with another member, as in the demo.
+    A host that several members share, as in the demo, identifies none of them. A member whose host is shared or unknown
+    therefore maps to its own ID.
     """
     hosts = {node: host_of(state, node) for node in state.members}
     counts = Counter(hosts.values())

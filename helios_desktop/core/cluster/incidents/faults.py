@@ -31,13 +31,13 @@ _FLICKER_S: Final = 1.5
 """Duration below which a cause counts as transient. Transient causes are dropped if there is a significant one."""
 _MEANINGFUL_S: Final = 10
 _MEANINGFUL_SHARE: Final = 0.2
-"""Fraction of a cause's duration below which an overlapping cause on the same member is ignored as noise.
+"""Minimum duration of a cause, as a fraction of the longest overlapping cause on the same member.
 
-A cause is never ignored if it is proven, is ongoing, or is long in its own right (`_MEANINGFUL_S`). It is also kept if
-it takes its member out of the cluster for long enough to raise an alert (`FOR_S`).
+A shorter cause is ignored as noise, unless it is proven, is ongoing, or is long in its own right (`_MEANINGFUL_S`). It
+is also kept if it takes its member out of the cluster for long enough to raise an alert (`FOR_S`).
 """
 _AFTERMATH_NS: Final = 15 * NS
-"""Maximum time by which an effect, such as stopped writes, may outlast its cause.
+"""Maximum time by which an effect, such as stopped writes, can outlast a cause and still be attributed to it.
 
 The value allows for recovery through elections, which take up to 7.5 s each on the Go server.
 """
@@ -104,7 +104,11 @@ class _Candidate:
 
 
 _candidate: Final = lru_cache(maxsize=2 * MAX_SPANS)(_Candidate)
-"""Cached `_Candidate` constructor. In a long incident, only the latest problems change between evaluations."""
+"""Cached `_Candidate` constructor.
+
+An incident's faults are recomputed whenever one of its problems changes. In a long incident, only the latest problems
+change, so most candidates can be reused.
+"""
 
 
 def find_faults(spans: Sequence[FindingSpan]) -> tuple[Fault, ...]:
@@ -178,7 +182,12 @@ def _candidates(spans: Sequence[FindingSpan]) -> Iterator[_Candidate]:
 
 
 def _significant_causes(causes: list[_Candidate]) -> list[_Candidate]:
-    """Filter out speculative and transient causes."""
+    """Return the possible root causes, without those that were reported too briefly to matter.
+
+    Transient causes (`_FLICKER_S`) are dropped first, unless no cause would remain. Causes that are much shorter than
+    an overlapping cause on the same member are dropped next (`_MEANINGFUL_SHARE`). A cause is always kept if it is
+    proven, is ongoing, or took its member out of the cluster for long enough to raise an alert.
+    """
     solid_causes = [cause for cause in causes if cause.is_essential or cause.held_s >= _FLICKER_S]
     if not solid_causes:
         solid_causes = causes
@@ -258,8 +267,12 @@ def _fault(root: _Candidate, symptoms: Iterable[_Candidate], past_losses: Iterab
 def _last_span(root: _Candidate, spans: Sequence[FindingSpan]) -> FindingSpan:
     """Return the reported period that best shows when a fault ended.
 
-    This is normally the period that ends last. One derived from the member's uptime is preferred, because it shows when
-    the member came back rather than when the monitor reconnected.
+    This is normally the period that ends last. A period derived from the member's uptime is preferred, because it shows
+    when the member came back rather than when the monitor reconnected.
+
+    Args:
+        root: The fault's root cause.
+        spans: The periods during which the root cause or its symptoms were reported.
     """
     last = max(spans, key=lambda span: span.until_ns)
     after_ns = max(last.until_ns - STABLE_NS, *(span.since_ns for span in spans))

@@ -1,4 +1,7 @@
-"""Record an incident's evidence and its impact on writes and leadership, so that the incident is self-contained."""
+"""Record an incident's evidence and its impact on writes and leadership.
+
+Both are stored in the incident itself, so that they can be shown without the cluster state from that time.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -74,10 +77,11 @@ def with_leader(incident: Incident, tick: TickFindings) -> Incident:
 
 
 def _add_clues(incident: Incident, new_clues: Iterable[Clue]) -> Incident:
-    """Add clues (pieces of evidence) to an incident, up to the size limits.
+    """Return the incident with new clues (pieces of evidence) added.
 
     Only the clue with the highest priority is kept for each kind and member. It inherits the timestamp of the clue it
-    replaces.
+    replaces. The number of clues is limited per incident and per cause, and further clues are dropped. Long server
+    messages attached to clues are truncated.
     """
     clues = {(clue.kind, clue.node): clue for clue in incident.clues}
     counts = Counter(clue.cause for clue in incident.clues)

@@ -32,8 +32,8 @@ class IncidentRow(Struct, frozen=True, kw_only=True):
         duration_ns: A lower bound on the incident's duration.
         duration: The formatted duration: `20 s`, `> 20 s` for a lower bound, `≈ 20 s` while recovering, or "".
         state: `ongoing`, `recovering` or `end unknown`, or "" if the incident is over.
-        what: A description of the faults and the new leader.
-        writes: A description of the impact on writes, or "".
+        what: The incident's title as a sentence, with a suffix such as `; n2 took over` after a failover.
+        writes: The impact on writes, such as `Writes were slow.`, or "".
         sentence: `what` combined with the longest outage, for layouts with a single text field.
         summary: `sentence` with fault durations, in the style of an event summary.
     """
@@ -132,7 +132,12 @@ def episode_rows(row: IncidentRow) -> list[IncidentRow]:
 
 
 def _other_effect(incident: Incident) -> str:
-    """Describe the impact on writes for an incident without a completed outage."""
+    """Describe an incident's impact on writes when its row has no completed outage to show.
+
+    Returns:
+        A sentence about the ongoing outage, a general statement such as "Writes were slow.", or "" if there is nothing
+        to report.
+    """
     if incident.outage is not None and incident.over_ns is None:
         return incident.outage.sentence if incident.outage.ended_ns is None else ""
     return incident.writes_text if can_affect_writes(incident) else ""
@@ -161,10 +166,12 @@ def _observed_ns(incident: Incident) -> int | None:
 def incident_rows(events: Iterable[Event], later: Iterable[IncidentRow] = ()) -> list[IncidentRow]:
     """Return one row per incident, in the order of first appearance.
 
+    Not every change to an open incident emits an event, so the cluster state can be more recent than the events.
+
     Args:
         events: Events of any type, oldest first. The last event of each incident is used.
-        later: Newer rows for incidents that are open, or were open when monitoring stopped. They override the last
-            event unless the incident was already resolved.
+        later: Rows built from the cluster state, for incidents that are open or were open when monitoring stopped. Each
+            overrides its incident's last event, unless that event shows the incident as resolved.
     """
     latest = {event.body.key: (event.body, event.at_ns) for event in events if isinstance(event.body, Incident)}
     resolved_keys = {key for key, (incident, _at_ns) in latest.items() if incident.until_ns is not None}

@@ -20,10 +20,11 @@ from helios_protocol.timestamps import NS, EpochNs
 WHOLE_CLUSTER: Final = ""
 """Value of `node` for problems that are not attributed to a specific member."""
 _MAX_TICK_NS: Final = 5 * NS
-"""Maximum time that one evaluation tick can add to a problem's observed duration.
+"""Maximum time that one rule evaluation can add to a problem's observed duration.
 
-When ticks are delayed, a problem might be seen on only two of them. The limit is above the minimum duration for an
-alert (`faults.FOR_S`), so such a problem still raises one.
+Each evaluation that finds a problem again adds the time since it was last found. When evaluations are delayed, a
+problem might be found only twice, so one such interval is its whole duration. The limit is above the minimum duration
+for an alert (`faults.FOR_S`), so that such a problem still raises an alert.
 """
 _UNSEEN_NS: Final = 15 * NS
 """Time without data after which a fault's end time counts as unknown: three gateway status periods."""
@@ -43,12 +44,12 @@ class TickFindings:
     """The problems found by one evaluation of the diagnosis rules, as time spans that later evaluations can extend.
 
     Args:
-        context: The context passed to the rules.
-        findings: The rules' findings, in rule order.
+        context: The input that the rules evaluated.
+        findings: The problems that the rules reported, in rule order.
 
     Attributes:
         spans: A new span for each finding and member, by `FindingSpan.key`. Causes come before effects.
-        findings: Each new span, paired with its finding.
+        findings: (span, finding) pairs that link each new span to the finding it was created from.
     """
 
     def __init__(self, context: RuleContext, findings: Iterable[Finding]) -> None:
@@ -62,10 +63,14 @@ class TickFindings:
                 self.findings.append((span, finding))
 
     def advance_span(self, span: FindingSpan) -> FindingSpan:
-        """Extend a problem's time span if its rule reported it again on this tick, or close the span otherwise.
+        """Return a problem's time span, updated with the result of this rule evaluation.
 
-        If the rule lacks the data to detect the fault, the fault may still exist, so the span stays open unless a new
-        diagnosis of the same member supersedes it. A span that is already closed is returned unchanged.
+        - If the rule reported the problem again, the span is extended.
+        - If the rule lacks the data to detect the problem, the problem might still exist. The span stays open unless a
+          new diagnosis of the same member supersedes it.
+        - Otherwise, the span is closed.
+
+        A span that is already closed is returned unchanged.
         """
         if not span.is_open:
             return span
@@ -178,10 +183,12 @@ class TickFindings:
         return None
 
     def _is_replaced(self, span: FindingSpan) -> bool:
-        """Return whether a new diagnosis supersedes the earlier diagnosis in `span`.
+        """Return whether a new diagnosis of the same member supersedes the earlier diagnosis in `span`.
 
-        The new diagnosis must concern the same member and come from the same rule. A root cause is also superseded by
-        any diagnosis in which that member is not participating in the cluster.
+        This happens in either of two cases:
+
+        - Both diagnoses come from the same rule.
+        - The earlier diagnosis is a root cause, and the new one finds the member not participating in the cluster.
         """
         is_cause = RULES[span.cause].scope is Scope.CAUSE
         member_spans = (other for other in self.spans.values() if other.node == span.node)
@@ -200,7 +207,13 @@ class TickFindings:
         return EndReason.RESTARTED if has_restarted and rule.scope is Scope.CAUSE else EndReason.RECOVERED
 
     def _is_begin_seen(self, finding: Finding, *, is_lost: bool) -> bool:
-        """Return whether the monitor saw the problem start. If not, the problem may predate monitoring."""
+        """Return whether the monitor saw the problem start. If not, the problem might predate monitoring.
+
+        Args:
+            finding: The problem that a rule reported.
+            is_lost: Whether the affected member has stopped participating in the cluster. Such a member is known to
+                have participated until the problem's start, so that time is trusted even just after monitoring starts.
+        """
         state = self.context.state
         rule = RULES[finding.cause]
         since_ns = finding.since_ns

@@ -43,9 +43,10 @@ def title_of(faults: Sequence[Fault]) -> Title:
 
 
 def _recurrence_key(fault: Fault) -> tuple[str, str]:
-    """Return the key that groups recurrences of a fault: its cause and node.
+    """Return the `(cause, node)` key that identifies repeated occurrences of the same fault.
 
-    The node is "" for faults that disrupt running members, because such faults move between members.
+    Some faults, such as overload, disrupt members that are still running, and can move from one member to another.
+    Their node is "", so that an occurrence on another member also counts as a repeat.
     """
     return fault.cause, "" if RULES[fault.cause].disturbs else fault.node
 
@@ -76,8 +77,8 @@ def parts_of(faults: Sequence[Fault]) -> list[Part]:
 def episodes_of(faults: Sequence[Fault]) -> list[list[Fault]]:
     """Split an incident's faults into episodes, which are separated by brief recoveries.
 
-    A fault opens a new episode if it starts more than a second after all earlier faults have ended. Consecutive
-    episodes with the same recurring faults are merged. Both `faults` and the result are oldest first.
+    A fault opens a new episode if it starts more than a second after all earlier faults have ended. An episode that
+    repeats exactly the faults of the previous episode is merged into it. Both `faults` and the result are oldest first.
     """
     periods: list[list[Fault]] = []
     for fault in faults:
@@ -155,7 +156,9 @@ def _join_parts(parts: Sequence[Part], *, is_present: bool = False, is_timed: bo
 
 
 def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_leader: bool = False) -> str:
-    """Format same-cause faults using their rule's template, without a trailing full stop.
+    """Describe faults with the same cause in one phrase, such as `node-2 was unreachable for 20 s`.
+
+    The wording comes from the diagnosis rule for that cause. The phrase has no trailing full stop.
 
     Args:
         part: At least one fault, oldest first.

@@ -45,7 +45,7 @@ STATUS_OVERDUE_NS: Final = STATUS_PERIOD_NS + NS
 OTHER_TYPES: Final = "other"
 _RATE_WINDOW_NS: Final = 10 * NS
 _UNSUBSCRIBED_NS: Final = 2 * STATUS_PERIOD_NS
-"""Time without messages after which an unsubscribe counts as confirmed."""
+"""Time for which a topic must stay silent after an unsubscribe request before the request counts as confirmed."""
 
 
 def apply_parse_result(before: ObserverState, parsed: ParseResult[Any], observation: Observation) -> ObserverState:
@@ -333,8 +333,9 @@ def _open_gap(gaps: Gaps, observer: str, cause: str, topic: Topic | None) -> int
 def track_removals(state: ClusterState, observation: Observation) -> tuple[ClusterState, list[Event]]:
     """Update the data gaps after members have been removed from the cluster.
 
-    A removed node's "disconnected" gap is closed. While only removed nodes are monitored, a cluster-wide "unwatched"
-    gap stays open.
+    No data is expected from a removed node, so its "disconnected" gap is closed. If every monitored node has been
+    removed, no server reports on the cluster. A cluster-wide "unwatched" gap stays open for as long as that is the
+    case.
 
     Returns:
         The new state and the events for the closed gaps.
@@ -424,10 +425,11 @@ def _gaps_after_phase_change(
 
 
 def is_failure_a_gap(state: ClusterState, observer: ObserverState) -> bool:
-    """Return whether a failed connection attempt counts as a data gap.
+    """Return whether a failed attempt to connect to this server counts as a data gap.
 
-    Attempts to reach automatically discovered members do not count, because those members might never be reachable from
-    the monitor.
+    Some server types list their members' addresses, which the monitor then discovers automatically. These addresses
+    might never be reachable from the monitor, so for such servers a failure counts only until the member list is known.
+    For other server types, it always counts.
     """
     return not (observer.capabilities.lists_servers and state.members)
 
@@ -459,7 +461,7 @@ def missing_status_cause(observer: ObserverState, now_ns: EpochNs) -> Cause:
 
     Returns:
         `RAFT_NOT_ENABLED`, `STATUS_TIMED_OUT`, `STATUS_BY_REST` (statuses arrive only by REST) or `NO_STATUS`.
-        `Cause.NONE` if no status is expected or overdue, or if the member is defragmenting.
+        `Cause.NONE` if statuses are on time, none are expected, or the member is defragmenting.
     """
     if observer.raft_disabled is not None and _expects_status(observer):
         return Cause.RAFT_NOT_ENABLED

@@ -1,7 +1,8 @@
-"""Sample the commit index and cumulative latency statistics to compute rates and means.
+"""Sample the commit index and cumulative latency statistics to compute commit rates and mean latencies.
 
-Samples are taken when messages arrive. With a fixed sampling interval, a slightly late message would repeat a value and
-make the rate drop to zero. The last samples are part of the state, so replays are deterministic.
+Samples are taken when messages arrive, not on a timer. If a message were slightly late, a timer would sample the old
+value twice, and the rate would drop to zero. The latest samples are part of the cluster state, so replays are
+deterministic.
 """
 
 from typing import Final
@@ -26,8 +27,8 @@ A rate computed from their arrival times would be misleading.
 def is_rate_interval(observer: ObserverState, passed_ns: int) -> bool:
     """Return whether two statuses that are `passed_ns` apart can be used to compute a commit rate.
 
-    They must be at least half of the server's status period apart. A shorter interval gives no useful rate, because
-    entries are committed in bursts.
+    Entries are committed in bursts, so a rate over a short interval is misleading. The statuses must be at least half
+    as far apart as the server's regular statuses.
     """
     return passed_ns >= observer.capabilities.status_period_ns // 2
 
@@ -35,12 +36,13 @@ def is_rate_interval(observer: ObserverState, passed_ns: int) -> bool:
 def sample_reported(
     before: ObserverState, after: ObserverState, frame: DecodedFrame | None, now_ns: EpochNs
 ) -> ObserverState:
-    """Return `after` with new samples for computing the server's commit rate, mean latencies and message delay.
+    """Return the server's state with new samples for computing its commit rate, mean latencies and message delay.
 
     Args:
         before: The monitored server's state before the observation.
-        after: Its state with the newly reported values. Only the parts that the observation replaced are sampled.
-        frame: The decoded message, if any.
+        after: The server's state after the observation. Its status, latency and custom metrics are each sampled only if
+            the observation updated them.
+        frame: The decoded message, if any. Its timestamp is used to estimate the delay.
         now_ns: When the observation was received.
     """
     if frame is not None and after.report.metrics is not before.report.metrics:

@@ -23,13 +23,15 @@ _MAX_PENDING_BYTES: Final = 8 * 1024 * 1024
 
 
 def fill_push(state: ClusterState, observer: ObserverState, body: Body) -> tuple[Body, str]:
-    """Fill in fields that the server omitted from a pushed change, where their values are known.
+    """Fill in the fields that a server omitted from a pushed role or membership change, where their values are known.
 
-    The Go gateway sends `old_state` "", `term` 0 and no address (wire.md §3).
+    The Go gateway sends role changes with `old_state` "" and `term` 0, and membership changes without an address
+    (wire.md §3). The old role and the address are taken from earlier reports. The term is not, because the last known
+    term belongs to the old role.
 
     Args:
         state: The cluster state, which provides member addresses.
-        observer: The sender, as it was before the push.
+        observer: The sender's state before the message, which provides the old role.
         body: The message. Anything but a `StateChange` or a `PeerChange` is returned unchanged.
 
     Returns:
@@ -130,9 +132,9 @@ def complete_pushes(state: ClusterState, after: ObserverState, observation: Obse
 def remember_events(state: ClusterState, events: list[Event], missing: str) -> ClusterState:
     """Remember events in the state, so that a later report of the same change can be merged into them.
 
-    An event is tracked if a second report might follow. This applies to changes that the monitor inferred, pushed
-    changes with a missing field, and all membership changes. The oldest entries are evicted when the size limits are
-    exceeded.
+    An event is remembered only if a second report might follow. This applies to changes that the monitor inferred,
+    pushed changes with a missing field, and all membership changes. The oldest entries are evicted when the size limits
+    are exceeded.
 
     Args:
         state: The state after an observation. It is not modified; the updated state is returned.

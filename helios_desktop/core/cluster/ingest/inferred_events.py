@@ -122,8 +122,8 @@ def from_report(
 ) -> list[Event]:
     """Infer events, such as a role change or restart, by comparing a server's old and new reports about its node.
 
-    Only reports from the same server are compared, since two nodes may share an ID. A change that another server has
-    already reported for the node is skipped.
+    Two servers that report the same node ID might be describing different nodes, so old and new values must come from
+    the same server. A change that another server has already reported for the node is skipped.
 
     Args:
         state: The cluster's state, in which other servers reporting on the same node are looked up.

@@ -1,7 +1,8 @@
-"""Detect cumulative latency statistics, and derive the mean latency of each interval from them.
+"""Detect cumulative latency statistics, and derive the mean latency between consecutive messages from them.
 
-The Helios protocol does not specify which period the count, average, minimum and maximum cover. In a cumulative
-average, a spike appears as a slow climb or not at all.
+A latency message contains a count, average, minimum and maximum, but the Helios protocol does not specify which period
+they cover. If they are cumulative (cover all RPCs so far), a spike appears in the average as a slow climb or not at
+all. The mean of only the RPCs since the previous message, called the interval mean, does show the spike.
 """
 
 from typing import Final
@@ -17,10 +18,10 @@ from helios_protocol.timestamps import EpochNs
 _REQUIRED_FITS: Final = 3
 """Number of consecutive updates that must look cumulative before interval means are derived from them."""
 _MISMATCH_PENALTY: Final = -720
-"""Penalty that suspends interval means for about an hour after an update that cannot be cumulative.
+"""Value to which the count of cumulative-looking updates is reset after an update that cannot be cumulative.
 
-Statistics over a sliding window often look cumulative for a while. The count of cumulative-looking updates therefore
-restarts from this value instead of from zero.
+Statistics over a sliding window often look cumulative for a while, so a reset to zero would trust them again too soon.
+Counting up from this negative value takes about an hour, during which no interval means are derived.
 """
 _MAX_DIGITS: Final = 12
 _MAX_ERROR: Final = 0.1
@@ -78,6 +79,8 @@ def _decimal_places(value: float) -> int:
 
 def mean_text(observer: ObserverState, rpc: str) -> str:
     """Return a formula that shows the user how the latest mean latency was derived, or "" if there is no mean.
+
+    The text has a short explanation, a calculation such as `(200 × 3 - 100 × 2) ms / 100 new calls`, and the result.
 
     Args:
         observer: The server that reported the latency.

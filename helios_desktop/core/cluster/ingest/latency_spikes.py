@@ -1,8 +1,10 @@
 """Detect spikes in RPC latency by comparing each sample with the usual latency (the baseline).
 
-Uses the leader's median latency per follower if available, otherwise the average per RPC type. A spike may be harmless,
-and an average does not identify the slow follower, so spikes only produce events. They are not attributed to a member,
-and never open an incident or raise an alert.
+A sample is the leader's median latency to one follower. If the server reports no medians, the average latency of each
+RPC type is used instead.
+
+A spike might be harmless, and an average does not identify the slow follower. Spikes therefore only produce events.
+They never mark a member as faulty, open an incident or raise an alert.
 """
 
 from bisect import bisect_right
@@ -36,10 +38,10 @@ _ABSENT_NS: Final = 30 * NS
 _MAX_MS: Final = 1e12
 _KEPT_VALUES: Final = 60
 _MAX_INTERVAL_NS: Final = 60 * NS
-"""Maximum weight of one sample in the usual latency, which is a median weighted by the time each sample covers.
+"""Maximum time that one sample can cover in a latency baseline.
 
-During a longer gap between samples, the server might have been offline or a follower, so the sample does not represent
-all of that time.
+The baseline is a median in which each sample is weighted by the time it covers. During a long gap between samples, the
+server might have been offline or a follower (which sends no RPCs), so one sample must not represent the whole gap.
 """
 _MAX_LEVELS: Final = 32
 """Maximum number of latency baselines per server, one for each peer or RPC type.

@@ -15,7 +15,7 @@ from helios_desktop.core.sources.reader import ParseResult
 from helios_protocol.messages import MAX_MEMBERS, CustomMetrics, PeerChange
 
 MAX_ALARMS: Final = 2 * MAX_MEMBERS
-"""Maximum number of alarms in a status. Each member can raise two types."""
+"""Maximum number of alarms in a status. Each member can raise both of etcd's alarms, NOSPACE and CORRUPT."""
 MAX_METRICS_BYTES: Final = 8 * 1024 * 1024
 """Maximum total size of one server's custom metrics, which accumulate across messages."""
 

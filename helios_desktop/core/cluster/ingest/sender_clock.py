@@ -18,9 +18,10 @@ _NS_PER_US: Final = 1_000
 def next_clock(clock: SenderClock, timestamp: str, now_ns: EpochNs) -> SenderClock:
     """Update the estimated transit delay from a new message's timestamp and arrival time.
 
-    If timestamps have one-second resolution, the fractional second is estimated from the arrival time. The estimated
-    delay changes only if the timestamp contradicts it. A timestamp that is missing, frozen or has jumped does not
-    affect the delay.
+    The timestamp and the current estimate predict when the message should arrive. The estimate changes only if the
+    message arrives earlier or later than predicted. A timestamp in whole seconds predicts a range of times, because its
+    fractional second can only be estimated from arrival times. The estimate is kept if the timestamp is missing, or if
+    the sender's clock has frozen or jumped.
 
     Args:
         clock: The result for the previous message of this type, or `SenderClock()` for the first.

@@ -17,10 +17,10 @@ from helios_protocol.timestamps import EpochNs
 from helios_protocol.topics import Topic
 
 _TABLE_VALID_NS: Final = STATUS_PERIOD_NS * 3 // 2
-"""Time after which the Go gateway's table of custom metrics becomes stale, unless it is sent again.
+"""Time after which the Go gateway's custom metrics become stale, unless they are sent again.
 
-That gateway repeats its metrics in each status, but omits the table when it is empty. Metrics that are not repeated in
-time must therefore expire.
+That gateway repeats all its metrics in each status, but omits the table when it is empty. The deletion of the last
+metric is therefore never reported, and can only be detected by this timeout.
 """
 
 
@@ -64,7 +64,11 @@ def stats_by_rpc(latency: Sourced[Latency] | None) -> Mapping[str, Stats]:
 
 
 def metrics_valid_since_ns(state: ClusterState, observer: ObserverState) -> float:
-    """Return the cutoff time before which a server's custom metrics are stale, or infinity if all are stale."""
+    """Return the earliest arrival time at which a server's custom metric still counts as current.
+
+    Metrics are stale if they arrived before the last reconnect or restart, or before the user last re-enabled their
+    topic. Return infinity if all of the server's metrics are stale.
+    """
     table = observer.report.metrics
     if table is None or (not observer.capabilities.pushes_changes and state.now_ns - table.at_ns >= _TABLE_VALID_NS):
         return math.inf
@@ -97,7 +101,14 @@ def current_metrics(state: ClusterState, observer: ObserverState) -> Mapping[str
 def _uninterrupted_since_ns(observer: ObserverState, last: Sourced[Any], now_ns: int) -> float:
     """Return the time since which a server has been reporting without a reconnect or restart.
 
-    Return infinity if the server is not currently reporting.
+    Args:
+        observer: The server's state.
+        last: The server's latest latency or custom metrics. If recent, they show that the server is still reporting
+            even when its statuses are overdue.
+        now_ns: The current time.
+
+    Returns:
+        The time, or infinity if the server is disconnected or silent, or its node is stopped.
     """
     connection = observer.connection
     report = observer.report

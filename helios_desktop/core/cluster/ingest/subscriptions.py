@@ -30,8 +30,9 @@ def status_resumed_ns(state: ClusterState) -> EpochNs:
 def health_without_status(state: ClusterState) -> ClusterHealth | None:
     """Return the placeholder health to show while the Status topic is off, or None if health can be evaluated.
 
-    The other messages are not enough to evaluate health. After the topic is turned on again, the health stays unknown
-    until the connected servers have sent a status or the staleness timeout (`STALE_AFTER_NS`) has elapsed.
+    Health cannot be evaluated without status messages, so the placeholder shows it as unknown. After the topic is
+    turned on again, the health stays unknown until the connected servers have sent a status or the staleness timeout
+    (`STALE_AFTER_NS`) has elapsed.
     """
     if not state.off_spans:
         return None

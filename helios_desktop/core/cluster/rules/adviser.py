@@ -12,7 +12,7 @@ from helios_desktop.core.model.text_utils import members_text
 
 
 class Adviser:
-    """Provider of troubleshooting commands, links and metric hints for a cluster type.
+    """Provider of the troubleshooting advice that is specific to a cluster type, such as commands and links.
 
     Plugins subclass this and pass an instance as `Plugin.adviser`. The base class suits clusters such as Helios that
     have no CLI tool, runbooks or measurements.
@@ -41,12 +41,16 @@ class Adviser:
         """Return the documentation URL for an advice step, or "" if there is none (the default).
 
         Args:
-            _link: A maintenance `Procedure`, or a URL from a plugin's rule.
+            _link: The step's `link`: a maintenance `Procedure` to look up, a URL from a plugin's rule, or "".
         """
         return ""
 
     def blind_spot(self, evidence: Evidence, /) -> str:
-        """Return a user-facing note on what the monitor cannot observe in this cluster, or "" if nothing is missing."""
+        """Return a user-facing note on what the monitor cannot observe in this cluster, or "" if nothing is missing.
+
+        If servers do not report on their peers, an unmonitored member can fail unnoticed. The base implementation lists
+        such members, as in "Not watched: n3. These servers do not report on their peers, …".
+        """
         if evidence.has_peer_reports:
             return ""
         named = {observer.node for observer in evidence.state.observers.values()}

@@ -13,7 +13,7 @@ from helios_desktop.core.cluster.rules.rule import Graph, Rule
 MODULES: Final[dict[str, ModuleType]] = {}
 """Rule modules, by rule name. Each module's docstring is published as the rule's description."""
 RULES: Final[dict[str, Rule]] = {}
-"""Rules by name, ordered by rank, then by package and module name."""
+"""Rules by name, in order of precedence (lowest `Rule.rank` first). Ties are sorted by package and module name."""
 GRAPHS: Final[dict[str, Graph]] = {}
 """Graphs declared by rules, by key, in rule order."""
 

@@ -1,6 +1,7 @@
 """Build the POSIX shell commands suggested in troubleshooting advice.
 
-Values are validated at display time, because the state may come from a checkpoint in an untrusted recording.
+The commands contain hosts and ports from the cluster state, which may come from a checkpoint in an untrusted recording.
+These values are therefore validated when a command is built for display.
 """
 
 import re
@@ -39,7 +40,10 @@ def address_arguments(state: ClusterState, node: str) -> dict[str, str]:
 
 
 def fill(template: str, arguments: Mapping[str, str]) -> str:
-    """Fill in a command template and strip any ssh prefix (`ON_HOST`). Return "" if a value is missing.
+    """Fill in a command template's placeholders. Return "" if a value is missing.
+
+    Any ssh prefix (`ON_HOST`) is stripped. To run the command remotely, pass the result to `on_host`, which adds ssh
+    and quoting where needed.
 
     Args:
         template: The command with placeholders such as `{host}`.

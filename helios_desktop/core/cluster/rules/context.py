@@ -48,9 +48,9 @@ class RuleContext:
 
     @property
     def outage_since_ns(self) -> EpochNs | None:
-        """The latest possible start time of the most recent outage, whether ongoing or ended.
+        """The start time of the most recent write outage, whether ongoing or ended, or None if there has been none.
 
-        None if there has been no outage.
+        An outage's start is only known to lie within a time range. The end of that range is used.
         """
         return self.state.outages[-1].began_ns.latest if self.state.outages else None
 
@@ -72,8 +72,10 @@ class RuleContext:
         return None
 
     def during_loss(self, node: str, cause: str) -> FindingSpan | None:
-        """Return a finding that the rule `cause` has produced for `node` since that member was lost, or None.
+        """Return a finding from the period in which a member has been unreachable or partitioned, or None.
 
-        `node` must be a current member's ID.
+        Args:
+            node: The ID of that member, which must still belong to the cluster.
+            cause: The name of the rule that produced the finding, such as "stopped".
         """
         return self.recent(node, cause, self.now_ns - (self.members[node].since_ns or self.now_ns))

@@ -17,15 +17,15 @@ VARIANTS: Final = {
 
 
 def local_clues(context: RuleContext, cause: str, text: str) -> tuple[Clue, ...]:
-    """Return evidence to attach to a finding, noting that membership changes are not replicated.
+    """Return a clue that switches an incident to the explanation and advice for the Helios Go server.
 
-    An incident with this evidence shows text specific to the Go server instead of the rule's default text. The result
-    is empty if the server does replicate membership changes.
+    That server does not replicate membership changes, so they stay local to one node. For servers that do replicate
+    them, the tuple is empty and the rule's default text applies.
 
     Args:
         context: The rule context.
-        cause: The name of the rule, such as "flapping".
-        text: The message shown as evidence, usually the finding's own text. May be empty.
+        cause: The name of the rule whose finding gets the clue, such as "flapping".
+        text: The message shown as evidence, usually the finding's own text, or "" for none.
     """
     return () if context.evidence.capabilities.spreads_membership else (Clue(kind=f"{cause}:local", text=text),)
 
@@ -33,8 +33,8 @@ def local_clues(context: RuleContext, cause: str, text: str) -> tuple[Clue, ...]
 def unknown_members(context: RuleContext, node: str) -> list[str]:
     """Return the sorted IDs of the members that are missing from the member list of `node`.
 
-    A member is expected if another node lists it or it was recently added. Members that have since been removed are not
-    expected. The result is empty if the server replicates membership changes, or if `node` has no valid member list.
+    The list should contain every member that another node lists or that was recently added, unless it has since been
+    removed. The result is empty if the server replicates membership changes, or if `node` has no valid member list.
     """
     lists = {
         other: {member.id for member in observer.report.members.value}

@@ -1,4 +1,4 @@
-"""Shared helpers for the lost-member and restart rules."""
+"""Shared helpers for the rules about restarted members and lost (unreachable or partitioned) members."""
 
 from collections.abc import Iterator, Sequence
 from typing import Final
@@ -18,7 +18,10 @@ from helios_protocol.timestamps import NS
 RECENT_RESTART_NS: Final = 3 * NS
 """Time for which a restart is reported as a finding. Chosen to cover a few polling intervals."""
 SETTLED_NS: Final = 7 * NS
-"""Time after which a report is considered missing rather than late. Chosen to cover several polling intervals."""
+"""Grace period for a change in a member's state, such as a stop, to show up in its reports.
+
+After this time, a report is considered missing rather than late. Chosen to cover several polling intervals.
+"""
 
 
 def changes(context: RuleContext, kind: str, within_ns: int, node: str = "") -> list[MemberChange]:
@@ -26,7 +29,7 @@ def changes(context: RuleContext, kind: str, within_ns: int, node: str = "") -> 
 
     Args:
         context: The rule context.
-        kind: "added", "removed", "restarted" or "dropped".
+        kind: "added", "removed", "restarted" or "dropped" (removed without a quorum's agreement).
         within_ns: The maximum time since the change was seen.
         node: The member, or "" for all members.
     """
@@ -60,7 +63,7 @@ def is_unstarted(context: RuleContext, node: str) -> bool:
 def lost_members(context: RuleContext, reachability: Reachability = Reachability.UNREACHABLE) -> Iterator[MemberHealth]:
     """Yield the members with this reachability, except members that have never started.
 
-    Nothing is yielded while two nodes claim the same ID.
+    Nothing is yielded while two nodes claim the same ID, because any report might then refer to the wrong member.
     """
     if context.evidence.duplicates:
         return  # any report may refer to the wrong member
@@ -135,9 +138,12 @@ def retrospective_findings(context: RuleContext, cause: str) -> Iterator[Finding
 
 
 def _retrospective_cause(absence: FindingSpan, observer: ObserverState, others: Sequence[FindingSpan]) -> str:
-    """Return why a member was lost while its process kept running: "frozen" or "partitioned".
+    """Return why a member was lost while its process kept running: "frozen", "partitioned", or "" if unknown.
 
-    Return "" if the cause is unknown, or if the member's other findings (`others`) already explain the loss.
+    Args:
+        absence: The finding that reported the member as lost, with the cause assumed at the time.
+        observer: The member's server, which is reporting again.
+        others: The member's other findings since the loss started. If they already explain it, the result is "".
     """
     if any(span.is_past for span in others):
         return ""
@@ -152,10 +158,15 @@ def _retrospective_cause(absence: FindingSpan, observer: ObserverState, others: 
 
 
 def unchanged_index_clues(context: RuleContext, kind: str) -> tuple[Clue, ...]:
-    """Return evidence of a stalled commit index, as a single clue of the given `kind`.
+    """Return evidence of a stalled commit index, such as "n1 is leader; its commit index is still 42".
 
-    The clue contains the latest status of the first member whose commit index has stopped changing. The tuple is empty
-    if there is no such member.
+    Args:
+        context: The rule context.
+        kind: The clue's `kind`, normally the name of the calling rule.
+
+    Returns:
+        A single clue with the latest status of the first member whose commit index has stopped changing, or an empty
+        tuple if there is no such member.
     """
     for node, observer in context.evidence.valid_observers.items():
         latest = observer.report.status

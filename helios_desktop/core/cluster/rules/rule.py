@@ -23,14 +23,18 @@ from helios_desktop.core.model.text_utils import capitalized, members_text
 from helios_protocol.sorting import sorted_names
 
 HEALTH: Final = "health"
-"""Incident topic for everything except long-running conditions."""
+"""Default key for grouping findings into one incident. Only independent conditions use other keys.
+
+See `Rule.incident_topic`.
+"""
 SILENCE: Final = frozenset({"unreachable", "silent", "not_responding"})
 DELAYS: Final = frozenset({"not_responding", "slow_replication"})
 STALLS: Final = DELAYS | {"not_applying"}
-"""Names of the rules that a slow member typically triggers, for use in `Rule.explains`.
+"""Names of the rules that fire when a member is slow to respond, replicate or apply entries.
 
-`SILENCE` and `DELAYS` are the equivalent sets for lost and delayed members. Names of plugin rules have no effect unless
-the plugin is installed.
+A rule lists them in `Rule.explains` to treat their findings as symptoms of its own fault. `DELAYS` is the same set
+without the rule about applying entries, and `SILENCE` is the set for a member that does not respond at all. Names of
+plugin rules have no effect unless the plugin is installed.
 """
 ON_HOST: Final = "ssh {host} "
 
@@ -51,9 +55,9 @@ class Scope(Enum):
 
 
 class ToolQuery(StrEnum):
-    """A placeholder in a troubleshooting step for a query using the cluster's own CLI tool.
+    """Placeholder for a command that queries the cluster with its own CLI tool, for example to list the members.
 
-    The cluster's `Adviser` replaces the placeholder with the command, if there is one.
+    Use it as `Step.command`. The cluster's `Adviser` replaces it with the actual command, if there is one.
     """
 
     MEMBER_LIST = "{member_list}"
@@ -75,8 +79,9 @@ class Procedure(StrEnum):
 class Step(NamedTuple):
     """A troubleshooting step. It must be safe to follow even if the diagnosis is wrong.
 
-    The text may contain `{nodes}`, `{node}`, `{host}`, `{peers}`, `{at}`, `{pl}` for a plural suffix, and `{ends}` for
-    the two sides of the member's network links.
+    `what` and `why` can contain placeholders: `{nodes}` (the affected members), `{node}` (the first of them), `{host}`
+    (its name and host), `{peers}` (the unaffected members' hosts), `{at}` (the fault's start time), `{pl}` (a plural
+    "s"), and `{ends}` (both sides of the member's network links, as in "n1 and its peers n2 and n3").
 
     Attributes:
         what: The instruction.
@@ -136,15 +141,19 @@ Condition = Callable[[RuleContext], Iterable[Finding]]
 
 
 def is_participating(context: RuleContext, node: str) -> bool:
-    """Return whether a member is known to be reachable. `node` must be a key of `context.members`."""
+    """Return whether a member participates in the cluster, meaning that its peers are known to reach it.
+
+    `node` must be a key of `context.members`.
+    """
     return context.members[node].reachability is Reachability.REACHABLE
 
 
 def has_recovered(context: RuleContext, node: str) -> bool:
-    """Return whether there is evidence that a lost member has returned.
+    """Return whether there is evidence that a lost (unreachable or partitioned) member has returned.
 
-    It is not enough that the member is no longer marked as lost. Either it must be reachable or reporting again, or the
-    cluster must have committed a write that needed one of the missing members.
+    It is not enough that the member is no longer marked as lost, since its state might just be unknown. Either it must
+    be reachable or reporting again, or the cluster must have committed a write that needed one of the members not seen
+    since they were lost.
 
     `node` must be a key of `context.members`. Pass this as `Rule.can_see` to keep a fault open until the member
     returns.
@@ -173,9 +182,10 @@ def is_measured(context: RuleContext, node: str) -> bool:
 
 
 def has_round_trips(context: RuleContext, node: str) -> bool:
-    """Return whether a member is reachable and the leader has statistics on its requests to that member.
+    """Return whether a member is reachable and the leader reports round-trip statistics for its link to that member.
 
-    The statistics must cover at least two reporting intervals. If `node` is the leader, any follower's are enough.
+    The statistics must cover at least two reporting intervals. If `node` is the leader, statistics for its link to any
+    follower are enough.
 
     `node` must be a key of `context.members`. Pass this as `Rule.can_see` to keep a fault open while statistics are
     missing.
@@ -226,7 +236,8 @@ class Rule:
         is_planned: Whether the fault looks like maintenance. If so, it is a notice with no alert unless it is critical.
         is_pattern: Whether the fault summarizes repeated failures, as a crash loop does. The individual failures are
             still listed separately.
-        disturbs: Whether the fault affects running members and can slow or stop writes.
+        disturbs: Whether the fault affects running members and can slow or stop writes. If so, a condition shares the
+            main health incident instead of getting its own.
         is_slowness: Whether the fault slows writes without stopping them. If so, alerts are delayed by about a minute
             unless the member is lost.
         is_permanent: Whether the fault is irreversible, so that its incident can only expire.
@@ -330,8 +341,8 @@ class Rule:
 
         Args:
             context: The rule context.
-            explained: The members for which a better cause was found. A root-cause rule drops its DEGRADED
-                findings that only affect such members.
+            explained: The IDs of the members for which another rule has found a better cause. If this rule also reports
+                causes (`Scope.CAUSE`), its DEGRADED findings that affect only such members are dropped.
         """
         findings = []
         for finding in self.condition(context):
@@ -381,12 +392,12 @@ class Rule:
     def phrase(
         self, nodes: Sequence[str], detail: str, *, is_probable: bool, is_over: bool, duration: str, is_leader: bool
     ) -> str:
-        """Format the rule's message for an ongoing or resolved fault.
+        """Format the rule's message for an ongoing or resolved fault, such as "n1 was probably frozen for 20 s".
 
         Args:
             nodes: The IDs of the affected members, or empty for the whole cluster.
             detail: The measurement for `{detail}`; "" also removes a trailing ` ({detail})`.
-            is_probable: Fill in `{probably}`.
+            is_probable: Whether the cause is unconfirmed. If so, `{probably}` becomes "probably ".
             is_over: Use the template for a resolved fault.
             duration: A suffix with a leading space, such as " for 20 s", or "".
             is_leader: Add "the leader" after the names. Set it only if `nodes` is just the leader.
@@ -409,7 +420,7 @@ def template_values(nodes: Sequence[str], detail: str, *, is_probable: bool) -> 
     Args:
         nodes: The affected members, whose number selects singular or plural forms. Empty for "the cluster".
         detail: The measurement for `{detail}`, such as "250 ms", or "".
-        is_probable: Whether `{probably}` is "probably " or "".
+        is_probable: Whether the cause is unconfirmed. If so, `{probably}` is "probably " instead of "".
     """
     is_singular = len(nodes) < 2
     return {

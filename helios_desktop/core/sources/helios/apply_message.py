@@ -37,14 +37,17 @@ from helios_protocol.timestamps import NS, EpochNs
 _RPC_SENDERS: Final = frozenset({Role.LEADER, Role.CANDIDATE})
 """Roles that send RPCs to their peers and therefore have up-to-date peer data (wire.md §3.1)."""
 _RPC_LATENCY_VALID_NS: Final = 3 * STATUS_PERIOD_NS
-"""Maximum age of per-RPC latency data. Until it expires, it takes precedence over the aggregate in a status."""
+"""Maximum age of latency data that is broken down by RPC type.
+
+A status message only has one aggregate over all RPC types, so the breakdown takes precedence until it expires.
+"""
 _MAX_ROLE: Final = 40  # characters, so that it fits on a card
 _LATE_MS: Final = 250.0  # minimum round-trip time that counts as slow
 _TIMED_OUT_NS: Final = 30 * NS
 """Threshold for guessing whether a failed request to a peer was refused or timed out.
 
-The time is measured from the peer's last response or refusal. An error before the threshold counts as a refused
-connection, because the Go server takes two minutes to time out. A later error counts as a timeout.
+The Go server takes two minutes to time out, so an error that appears much sooner suggests a refused connection. An
+error within this time of the peer's last response or refusal counts as a refusal. A later error counts as a timeout.
 """
 _HUNG_MS: Final = Capabilities().contact_timeout_ns / 1e6
 """Response time at which a peer is considered unreachable."""
@@ -207,8 +210,9 @@ def _typical_ms(stats: Stats) -> float:
     The estimate is normally the median, or the mean if no median is reported.
 
     Requests that hung during an outage complete up to a minute after the peer recovers, and can distort both values. If
-    p90 (or the maximum, without a p90) indicates hung requests (`_HUNG_MS`), the minimum is used instead. If that
-    minimum does not count as slow (`_LATE_MS`), the response time is unknown.
+    p90 (or the maximum, without a p90) indicates hung requests (`_HUNG_MS`), the minimum is used instead. The minimum
+    is only a lower bound, so it is returned only if it already counts as slow (`_LATE_MS`). Otherwise, the response
+    time is unknown.
     """
     slow_request_ms = stats.max_value_ms if stats.p90_value_ms is None else stats.p90_value_ms
     if slow_request_ms >= _HUNG_MS:
@@ -270,10 +274,14 @@ def apply_metrics(report: MemberReport, metrics: CustomMetrics, observation: Obs
 
 
 def apply_means(report: MemberReport, metrics: dict[str, Metric]) -> MemberReport:
-    """Return a copy of the report with the mean of each histogram or summary metric.
+    """Return a copy of the report with the mean of each histogram or summary metric's latest samples.
 
-    If no metric has a mean, the report is returned unchanged. Call this before `apply_metrics`, which overwrites the
-    previous values needed to compute the means.
+    A mean depends on how the metric has changed since the previous message. Call this before `apply_metrics`, which
+    overwrites the previous values. If no mean can be computed, the report is returned unchanged.
+
+    Args:
+        report: The node's current report, which holds the previous values.
+        metrics: The newly received metrics, keyed by name.
     """
     old_metrics = {} if report.metrics is None else report.metrics.value.metrics
     all_means = {name: metric.mean(old_metrics.get(name)) for name, metric in metrics.items()}
@@ -284,7 +292,11 @@ def apply_means(report: MemberReport, metrics: dict[str, Metric]) -> MemberRepor
 def _apply_go_fields(
     report: MemberReport, status: Status, by_peer: dict[str, PeerLatency], observation: Observation
 ) -> MemberReport:
-    """Apply status fields specific to the Go gateway. Return the original report if there are none."""
+    """Apply the peer latency, uptime, snapshot and custom metrics that the Go gateway adds to a status.
+
+    `by_peer` is the latency already extracted from the status, keyed by peer ID. If the status has none of these
+    fields, the original report is returned.
+    """
     latency = report.latency
     if by_peer:
         last = report.status
@@ -348,7 +360,11 @@ def latency_by_peer(status: Status) -> dict[str, PeerLatency]:
 
 
 def _latency_by_rpc(latency: Sourced[Latency] | None, now_ns: int) -> dict[str, PeerLatency]:
-    """Return the peers that have recent per-RPC latency, which is more precise than the aggregate in a status."""
+    """Return the latency data that is broken down by RPC type, keyed by peer ID.
+
+    This data is more precise than the aggregate in a status. Peers without AppendEntries statistics are omitted. The
+    result is empty if `latency` is missing or older than `_RPC_LATENCY_VALID_NS`.
+    """
     if latency is None or now_ns - latency.observation.received_ns > _RPC_LATENCY_VALID_NS:
         return {}
     peers = latency.value.peers or {}

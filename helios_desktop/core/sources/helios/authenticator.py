@@ -17,7 +17,10 @@ from helios_protocol.timestamps import NS, EpochNs
 
 RENEW_BEFORE_EXPIRY_S: Final = 60.0
 RENEW_BEFORE_EXPIRY_SHARE: Final = 0.2
-"""Renewal threshold for short-lived tokens: a token is renewed when this fraction of its lifetime remains."""
+"""Upper limit on how early a fetched token is renewed, as a fraction of its lifetime.
+
+Tokens are normally renewed `RENEW_BEFORE_EXPIRY_S` before they expire, which is too early for a short-lived token.
+"""
 MIN_RENEWAL_INTERVAL_S: Final = 10.0
 RENEWAL_RETRY_S: Final = 30.0
 FRESH_TOKEN_S: Final = 30.0
@@ -95,12 +98,18 @@ class Tokens:
         self.renew_ns = max(self._expires_soon_ns, now_ns + int(MIN_RENEWAL_INTERVAL_S * NS))
 
     def explain_refusal(self, failure: Failure, now_ns: EpochNs) -> Failure:
-        """Return `failure` with a diagnosis that says whether the token is missing, expired or rejected.
+        """Diagnose why the gateway refused a request as unauthorized.
 
-        An existing diagnosis is preserved.
+        Args:
+            failure: The gateway's refusal.
+            now_ns: The current time, used to check whether the token has expired.
 
-        If the session has login credentials but no token, no login endpoint was found. The result is then a new failure
-        with `Cause.NOT_FOUND`.
+        Returns:
+            Normally `failure`, with a diagnosis that says whether the token is missing, expired or rejected. An
+            existing diagnosis is preserved.
+
+            A session with login credentials only connects without a token if it found no login endpoint. In that case,
+            the result is a new failure with `Cause.NOT_FOUND`.
         """
         if not self.token and self._has_login:
             return Failure(Cause.NOT_FOUND, "the server requires a token, but has no login at the usual paths")
@@ -145,7 +154,13 @@ def _valid_time(seconds: float | None) -> float | None:
 
 @dataclass(frozen=True, slots=True)
 class _Request:
-    """An in-flight login or refresh request. `path` is empty for a refresh."""
+    """An in-flight login or refresh request.
+
+    Attributes:
+        number: Sequence number that matches a response to this request.
+        path: The login's URL path, or "" for a refresh.
+        untried_paths: The login paths to try next if `path` is not found.
+    """
 
     number: int
     path: str = ""
@@ -205,7 +220,11 @@ class Authenticator:
             self._paths = tuple(dict.fromkeys((request.path, *self._paths)))
 
     def on_failure(self, failure: Failure) -> LogIn | Refresh | None:
-        """Handle a failed request and return a fallback request, or None if there is nothing left to try."""
+        """Handle a failed request and return a fallback request, or None if there is no fallback.
+
+        A rejected refresh falls back to a password login. A login whose URL path is not found falls back to the next
+        known path.
+        """
         request = self._request
         self._request = None
         if request is None:

@@ -109,7 +109,7 @@ class GatewayClient:
 
     Args:
         endpoint: The gateway and its credentials.
-        node: The value for `?node=`, or None to omit the parameter.
+        node: The ID of the node to request from the gateway with `?node=`, or None to omit the parameter.
         protocols: WebSocket subprotocols to offer.
         on_bytes: Called with the size of each chunk received on a WebSocket, including partial messages.
 
@@ -149,8 +149,9 @@ class GatewayClient:
     async def log_in(self, path: str) -> LoginResponse:
         """Log in with the endpoint's username and password, and return the new token.
 
-        If a proxy appears to be blocking the client, later calls first probe the path without sending the password.
-        They only log in once the block is lifted. This keeps retries from locking the account.
+        A refusal can come from a proxy instead of the gateway. If a request without the password gets the same HTTP
+        status, the client counts as blocked by a proxy. Later calls repeat that probe, and only send the password once
+        the block is lifted. This keeps retries from locking the account.
 
         Args:
             path: The URL path, such as "/api/v1/auth/login".

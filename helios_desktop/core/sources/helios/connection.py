@@ -83,7 +83,8 @@ class Connection:
         token: User-supplied token, or "".
         has_login: Whether login credentials are available for fetching tokens.
         opaque_token_life_s: Assumed lifetime of a fetched token whose expiry is unknown.
-        may_send_secrets: If False, `Connect` is rejected with `Cause.PLAIN_TEXT`.
+        may_send_secrets: False if connecting would send secrets unencrypted without the user's permission. Every
+            attempt to connect then fails with `Cause.PLAIN_TEXT`.
         login_path: A URL path to try before the known login paths, or "".
         epoch: The sequence number of the previous session's last WebSocket. New sockets get higher numbers.
 
@@ -182,9 +183,10 @@ class Connection:
         return True
 
     def accept_bytes(self, size: int, now_ns: int) -> bool:
-        """Record that `size` bytes arrived on the WebSocket.
+        """Record that `size` bytes arrived on the WebSocket, and return whether the connection has become slow.
 
-        Returns True if the connection has become slow. The caller must then call `step` to report the problem.
+        A connection is slow if bytes are arriving, but no message has been completed for `SLOW_S`. If the result is
+        True, the caller must call `step` to report the problem.
         """
         if self._socket is None:
             return False
@@ -373,7 +375,11 @@ class Connection:
             self._handle_failure(failure, now_ns)
 
     def _close_socket(self, now_ns: int) -> None:
-        """Close the socket as soon as that is safe."""
+        """Abandon the current WebSocket, and close it as soon as that is safe.
+
+        Closing a new socket can crash the Go gateway. The close is therefore deferred until the socket has received a
+        message or has been open for `MIN_SOCKET_AGE_S`.
+        """
         socket = self._socket
         if socket is None:
             return
@@ -502,9 +508,10 @@ class Connection:
             self._back_off(failure, now_ns)
 
     def _may_log_in_again(self, cause: Cause, now_ns: int) -> bool:
-        """Return whether to log in again immediately after the gateway refused the token.
+        """Return whether to log in again immediately after the gateway refused the token as invalid or expired.
 
-        Returns False if the token from a previous retry was also rejected or expired early.
+        The first refusal always allows a new login. If the new token is refused as invalid, the connection must have
+        worked in between. After a repeated expiry, the connection must have lasted `STABLE_S`.
         """
         if cause is Cause.BAD_CREDENTIALS:
             return not self._has_retried_login

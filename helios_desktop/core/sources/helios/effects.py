@@ -1,4 +1,8 @@
-"""Input and effect types for the `Connection` state machine."""
+"""Input and effect types for the `Connection` state machine, which performs no I/O itself.
+
+An input is a command or event that the caller passes in. An effect is an action that the caller must then perform, such
+as opening a WebSocket.
+"""
 
 import re
 from dataclasses import dataclass, field
@@ -54,7 +58,7 @@ def parse_resume_cursor(text: str) -> ResumeCursor | None:
 
 @dataclass(frozen=True, slots=True)
 class Connect:
-    """Input: connect immediately, even during backoff or after a rejection.
+    """Input: connect now, even during backoff or after a failure that stopped retries, such as a wrong password.
 
     Does not interrupt an existing connection or attempt.
     """
@@ -74,10 +78,12 @@ class SetSubscription:
 
 @dataclass(frozen=True, slots=True)
 class Poll:
-    """Input: set the REST resources to poll, both alongside a live WebSocket and during the REST fallback.
+    """Input: set the REST resources to poll.
+
+    Polling runs alongside a live WebSocket, and also as a fallback when the WebSocket is blocked.
 
     Attributes:
-        calls: Resources to poll. An empty set stops polling.
+        calls: Resources to poll, or an empty set for none. The fallback always polls the status as well.
         histograms: Names of histogram metrics to fetch individually. These requests take turns with the request for the
             full metrics list (`RestCall.METRICS`).
     """
@@ -133,7 +139,8 @@ class SocketOpened:
 class FirstFrame:
     """Input: the WebSocket identified by `epoch` has received its first frame.
 
-    Later frames are only reported through `Connection.accept_frame`.
+    There is no input for later frames. The caller reports every frame, including the first, to
+    `Connection.accept_frame`.
     """
 
     epoch: int
@@ -146,7 +153,8 @@ class SocketClosed:
     Attributes:
         epoch: The socket's ID.
         failure: The close reason or connection error.
-        last: The position of the last accepted message, or None if there was none or it had no sequence number.
+        last: Position of the last message forwarded to the monitor, from which the next socket resumes. None if no
+            message was forwarded or the message had no sequence number.
     """
 
     epoch: int
@@ -223,7 +231,10 @@ class StartRead:
 
     @property
     def source(self) -> str:
-        """The source label recorded with the response, which identifies the requested resource or histogram."""
+        """The label that identifies this request in a recording, such as "GET /admin/cluster/status".
+
+        For a histogram, the label includes the metric's name: "GET /admin/cluster/metrics?name=apply_time".
+        """
         return HISTOGRAM_SOURCE + quote(self.histogram, safe="") if self.histogram else self.call.source
 
 
@@ -245,7 +256,8 @@ class OpenSocket:
     Attributes:
         epoch: Identifies the new socket in later inputs and effects.
         token: The bearer token, or "".
-        since: Resume position. Must be None for gateways that do not send sequence numbers.
+        since: Position at which to resume the message stream, or None to start a new stream. Must be None for gateways
+            that do not send sequence numbers.
     """
 
     epoch: int

@@ -11,7 +11,10 @@ from helios_protocol.timestamps import NS, EpochNs, parse_timestamp
 MAX_WAITING_BYTES: Final = 16 * 1024 * 1024
 _OVERHEAD_BYTES: Final = 256
 _MAX_LAG_NS: Final = int(RECEIVE_TIMEOUT_S * NS)
-"""Maximum assumed lag between the two sockets."""
+"""Maximum time by which one socket is assumed to lag behind the other.
+
+Limits both the wait for the old socket to catch up and the filtering of duplicates after the switch.
+"""
 _STATES: Final = (Status, Latency, Uptime, CustomMetrics)
 """Message types that contain a complete snapshot of some state, rather than a change.
 
@@ -23,8 +26,11 @@ the new socket must also be newer than the old socket's last message, or it woul
 class _Message(NamedTuple):
     """Ordering and deduplication key for a message.
 
-    `sent_ns` is the gateway's timestamp (0 if unknown), which may have only one-second resolution. `number` is the
-    arrival order.
+    Attributes:
+        sent_ns: The gateway's timestamp, or 0 if unknown. Some gateways send only whole seconds.
+        number: Arrival order across both sockets, which breaks ties between equal timestamps.
+        kind: The class of the message body.
+        content: Hash of the message body.
     """
 
     sent_ns: int

@@ -273,7 +273,10 @@ def peer_change_of(data: Any, decoder: PartialDecoder) -> PeerChange:
 
 
 def latency_of(data: Any, decoder: PartialDecoder) -> Latency:
-    """Decode the body of a latency message in per-RPC, per-peer or REST format.
+    """Decode the body of a latency message.
+
+    Three forms are supported: statistics by RPC type under `aggregated` (the documented API), a plain map from peer ID
+    to latency, and the REST response, in which `aggregated` is a single total.
 
     Args:
         data: The body as parsed JSON. Null means that Raft is disabled, and produces a result with no peers.
@@ -301,7 +304,7 @@ def latency_of(data: Any, decoder: PartialDecoder) -> Latency:
 
 
 def uptime_of(data: Any, decoder: PartialDecoder) -> Uptime:
-    """Decode the body of an uptime message, or convert the Go gateway's uptime statistics.
+    """Decode the body of an uptime message. The Go gateway sends statistics instead, which are converted.
 
     Args:
         data: The body as parsed JSON.
@@ -333,7 +336,9 @@ def uptime_history_of(data: Any, decoder: PartialDecoder) -> UptimeHistory:
 
 
 def snapshot_of(data: Any, decoder: PartialDecoder) -> Snapshot:
-    """Decode the body of a snapshot message, or take the latest snapshot from the Go gateway's statistics.
+    """Decode the body of a message about a Raft snapshot.
+
+    The Go gateway sends snapshot statistics instead, from which the latest snapshot is extracted.
 
     Args:
         data: The body as parsed JSON.
@@ -349,10 +354,11 @@ def snapshot_of(data: Any, decoder: PartialDecoder) -> Snapshot:
 
 
 def custom_metrics_of(data: Any, decoder: PartialDecoder) -> CustomMetrics:
-    """Decode custom metrics, sent either in a wrapper object or as a plain map from name to metric.
+    """Decode the body of a custom metrics message.
 
-    Null or an empty map decodes to an empty update. If a plain map contains a null metric or a gauge without a finite
-    value, that metric is reported as removed.
+    The body is either a plain map from name to metric, or a wrapper object such as
+    `{"metrics": {...}, "total_metrics": 2}`. Null or an empty map decodes to an empty update. If a plain map contains a
+    null metric or a gauge without a finite value, that metric is reported as removed.
 
     Args:
         data: The body as parsed JSON.
@@ -376,7 +382,10 @@ def custom_metrics_of(data: Any, decoder: PartialDecoder) -> CustomMetrics:
 
 
 def _flat_metrics(value: dict[str, Any]) -> Iterator[tuple[str, Any]]:
-    """Yield (name, metric) pairs, with Prometheus-style labels in the name. Lists of metrics are flattened."""
+    """Yield (name, metric) pairs from a map whose values are metrics or lists of metrics.
+
+    Each metric's labels are appended to its name in Prometheus style, as in `requests{method="GET"}`.
+    """
     for name, entry in value.items():
         metrics = filter(None, entry) if isinstance(entry, list) else [entry]
         for metric in metrics:
@@ -396,9 +405,10 @@ def _has_no_value(metric: object) -> bool:
 
 
 def _with_totals(metric: dict[str, Any]) -> dict[str, Any]:
-    """Return a normalized copy of a metric.
+    """Copy a metric, storing a distribution's sample count in `value` and its sample sum in `sum`.
 
-    For a distribution such as a histogram, `value` becomes the sample count and `sum` the sum of the samples.
+    For example, a histogram's `"value": {"count": 3, "sum": 12}` becomes `"value": 3, "sum": 12`. Metrics without a
+    sample count are copied unchanged.
     """
     totals = metric["value"] if isinstance(metric.get("value"), dict) else metric
     if "count" in totals and (metric.get("type") in DISTRIBUTIONS or "value" not in totals):
@@ -482,16 +492,17 @@ def _is_peer(value: Any) -> bool:
 
 
 def _by_id(peers: Any) -> Any:
-    """Copy each peer's key into its `peer_id` field."""
+    """Copy a map of peers, setting each `peer_id` field to the peer's key. Return a non-map unchanged."""
     if not isinstance(peers, dict):
         return peers
     return {name: {**peer, "peer_id": name} if isinstance(peer, dict) else peer for name, peer in peers.items()}
 
 
 def _is_table(value: Mapping[str, Any]) -> bool:
-    """Return whether `value` is a wrapper object (`MetricsTable`) rather than a flat map of metrics by name.
+    """Return whether `value` is a wrapper object (`MetricsTable`) rather than a plain map from name to metric.
 
-    The value types are checked too, because a flat map may contain a metric named "metrics" or "total_metrics".
+    A wrapper has a "metrics" or "total_metrics" key. A plain map could contain metrics with those names, so the types
+    of the values are checked too.
     """
     metrics = value.get("metrics")
     total = value.get("total_metrics")
@@ -501,7 +512,10 @@ def _is_table(value: Mapping[str, Any]) -> bool:
 
 
 def _table(value: Any) -> Any:
-    """Normalize custom metrics to an object with the metrics and their total, counting them if the total is missing."""
+    """Normalize a plain map or wrapper object of custom metrics to `{"metrics": {...}, "total_metrics": n}`.
+
+    A missing total defaults to the number of metrics. A value that is not a JSON object is returned unchanged.
+    """
     if not isinstance(value, dict):
         return value
     if not _is_table(value):

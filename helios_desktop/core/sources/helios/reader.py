@@ -67,7 +67,7 @@ from helios_protocol.timestamps import NS, DurationNs, EpochNs, OffsetNs, parse_
 from helios_protocol.topics import Topic
 
 _ORDERED: Final[frozenset[type]] = frozenset({Status, StateChange})
-"""Message types that are expected in chronological order."""
+"""Message types that are ignored as stale if they are older than the latest status."""
 MAX_REMEMBERED_PUSHES: Final = 32
 MAX_DELAY_NS: Final = 30 * NS
 """Maximum plausible message delay. A larger backward jump in timestamps is treated as a clock correction."""
@@ -83,7 +83,11 @@ _GO: Final = Capabilities(
     spreads_membership=False,
     dialect="go_gateway",
 )
-"""Capabilities of the Go gateway. `pushes_changes` is false because only some changes are pushed (wire.md §3)."""
+"""Capabilities of the Go gateway.
+
+The gateway pushes only some changes (wire.md §3), so silence does not mean that nothing changed. `pushes_changes` is
+therefore false.
+"""
 
 
 class ReaderState(Struct, frozen=True, gc=False):
@@ -97,10 +101,11 @@ class ReaderState(Struct, frozen=True, gc=False):
         wants_status: Whether the status topic is subscribed.
         is_status_due: Whether the status topic has stayed subscribed since the latest status, so that further statuses
             are expected.
-        boot: The gateway's boot ID from the envelope, or None if it does not send one.
+        boot: The boot ID, which identifies the gateway's process, or None if the gateway does not send one.
         seq: Latest sequence number on this connection, if any.
         previous_seq: The previous connection's `seq`, kept until the first message shows whether the stream resumed.
-        ended_boot: Boot ID of the demo gateway's most recently ended simulation.
+        ended_boot: The demo gateway's boot ID before its last restart, which ended its simulation. Prevents several
+            connections from each reporting the end of the same simulation.
         recent_pushes: Fingerprints of recently pushed changes, for deduplication.
         names_leader: Whether the node has ever reported another node as its leader.
         is_unled: Whether an absent leader ID in the latest status means that the node has no leader.
@@ -270,11 +275,16 @@ def _capabilities(memory: ReaderState) -> Capabilities | None:
 
 
 def _with_leader_reporting(memory: ReaderState, body: Body, others: Sequence[ReaderState]) -> ReaderState:
-    """Determine whether a missing leader ID means that the node has no leader, and return the updated state.
+    """Return the parser state, updated with whether a status without a leader ID means "no leader".
 
-    On some servers, followers never report their leader (wire.md §4). A missing ID is therefore only trusted once some
-    follower has reported a leader. Until then, a node counts as leaderless only if it sends an explicitly empty ID and
-    no other node is leader in the same term.
+    On some servers, followers never report their leader (wire.md §4). A missing ID therefore means "no leader" only
+    once some follower has reported a leader. Until then, a node counts as leaderless only if it sends an explicitly
+    empty ID and no other node is leader in the same term. In a Go gateway status, a missing ID never means "no leader".
+
+    Args:
+        memory: This gateway's parser state.
+        body: The received message. Only a status changes the state.
+        others: Parser states of the cluster's other Helios gateways.
     """
     if not isinstance(body, Status):
         return memory
@@ -315,11 +325,14 @@ def _remember_envelope(memory: ReaderState, message: DecodedFrame, observation: 
 
 
 def _lost_before(memory: ReaderState, message: DecodedFrame) -> int | None:
-    """Return the number of messages lost before this one.
+    """Detect messages that were lost immediately before `message`.
 
-    None means that no gap was detected, and 0 means a gap of unknown size. The demo gateway sends the previous
-    message's sequence number in `prev`, so a mismatch reveals a gap. Sequence numbers are shared by all clients and
-    cannot give the gap's size. The size comes from the `error` message that the gateway sends after dropping messages.
+    The demo gateway sends the previous message's sequence number in `prev`. If that is not the last number received,
+    there is a gap. The numbers cannot give the gap's size, because all clients share one sequence. The size comes from
+    the `error` message that the gateway sends after dropping messages.
+
+    Returns:
+        The number of lost messages, 0 for a gap of unknown size, or None if no gap was detected.
     """
     if message.prev is None:
         return None
@@ -412,8 +425,13 @@ def _uptime_ns(status: Status | None) -> int | None:
 def _apply_pong(memory: ReaderState, now_ns: int, timestamp: str) -> tuple[ReaderState, int | None]:
     """Update the round-trip time and clock offset estimates from a pong.
 
-    On a slow connection, several pings may be in flight and some may go unanswered. The pong is matched to the last
+    On a slow connection, several pings can be in flight and some can go unanswered. The pong is matched to the last
     ping sent before the gateway created the pong, or to the oldest pending ping if there is no such ping.
+
+    Args:
+        memory: The parser state, with at least one pending ping.
+        now_ns: Local time at which the pong arrived.
+        timestamp: The gateway's timestamp on the pong, or "".
 
     Returns:
         The new state, and the part of the clock offset (gateway minus local, in nanoseconds) that network delay cannot
@@ -447,9 +465,14 @@ def _apply_pong(memory: ReaderState, now_ns: int, timestamp: str) -> tuple[Reade
 
 
 def _earliest_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
-    """Return the earliest local time at which a message may have been created.
+    """Estimate the earliest local time at which the gateway could have created a message.
 
     On a slow connection, this can be several seconds before the message arrived.
+
+    Args:
+        memory: The parser state, which holds the clock offset and round-trip time.
+        sent_ns: The message's timestamp on the gateway's clock, or None if it has none.
+        now_ns: Local time at which the message arrived.
     """
     if sent_ns is None or memory.clock_offset_ns is None:
         earliest_ns = now_ns - memory.rtt_ns
@@ -461,8 +484,14 @@ def _earliest_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
 def _offset_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
     """Return the offset (gateway minus local) for converting the times in a message to local time.
 
-    A timestamped message is treated as if it had been sent at `now_ns`, so that network delay does not make the node's
-    peers appear unresponsive. A message without a timestamp uses the estimated clock offset, or 0 if that is unknown.
+    Messages say when the node last heard from each peer. Network delay would make those contacts look older, and the
+    peers unresponsive. A timestamped message is therefore treated as if it had arrived instantly. A message without a
+    timestamp uses the estimated clock offset, or 0 if that is unknown.
+
+    Args:
+        memory: The parser state, which holds the estimated clock offset.
+        sent_ns: The message's timestamp on the gateway's clock, or None if it has none.
+        now_ns: Local time at which the message arrived.
     """
     if sent_ns is None:
         return memory.clock_offset_ns or 0
@@ -568,7 +597,14 @@ def _apply_uptime(
 
 
 def _restart_by_uptime(old_ns: int | None, new_ns: int, last: Observation, observation: Observation) -> Restart | None:
-    """Detect a restart by comparing two uptimes. `last` is the observation that reported `old_ns`."""
+    """Compare a node's previous and current uptime, and return the restart that they reveal, or None.
+
+    Args:
+        old_ns: The previous uptime, or None if unknown.
+        new_ns: The current uptime.
+        last: The message that reported the previous uptime.
+        observation: The message that reported the current uptime.
+    """
     if old_ns is None:
         return None
 
@@ -596,7 +632,15 @@ def _restart_by_sessions(before: MemberReport, after: MemberReport) -> Restart |
 def _with_start(
     report: MemberReport, uptime_ns: int, restart: Restart | None, observation: Observation
 ) -> MemberReport:
-    """Update the report with the process start time and any newly detected restart."""
+    """Return the report, updated with the start time of the node's process and any newly detected restart.
+
+    Args:
+        report: The node's current report.
+        uptime_ns: The process's uptime.
+        restart: The restart that the caller detected, or None. After a reconnect, this function can also infer a
+            restart from the start time.
+        observation: The message that reported the uptime. The start time is its arrival time minus the uptime.
+    """
     old_start = report.started_ns
     started_ns = max(0, observation.received_ns - max(0, uptime_ns))
 

@@ -36,9 +36,9 @@ def token_expiry_s(token: str) -> float | None:
 
 
 HISTOGRAM_SOURCE: Final = f"{RestCall.METRICS.source}?name="
-"""Prefix of the source label recorded with responses that contain a single metric.
+"""Prefix of the label under which a histogram's REST response is recorded. The metric's name follows it.
 
-The Go gateway only reports a histogram's values if the metric is requested by name.
+Each histogram needs its own request, because the Go gateway only reports its values if it is requested by name.
 """
 
 BODY_TYPES: Final = {
@@ -49,7 +49,7 @@ BODY_TYPES: Final = {
     RestCall.SNAPSHOT.source: "snapshot",
     RestCall.METRICS.source: "custom_metrics",
 }
-"""Message type of each REST response body, keyed by observation source."""
+"""Message type of each REST response body, keyed by the request's label, such as "GET /admin/cluster/status"."""
 
 RAFT_NOT_ENABLED: Final = "raft not enabled"
 """Error text (case-insensitive) that a gateway without Raft returns with status 500 or 503 (wire.md §5)."""
@@ -70,7 +70,11 @@ def socket_url(address: Address, node: str | None, since: str = "") -> str:
 
 
 def login_paths(first: str) -> tuple[str, ...]:
-    """Return the login paths to try, starting with `first` if it is not empty."""
+    """Return the URL paths at which to try logging in, in order and without duplicates.
+
+    Args:
+        first: A path to try before the known login paths, such as "/auth/login", or "" for none.
+    """
     return tuple(dict.fromkeys(path for path in (first, *LOGIN_PATHS) if path))
 
 

@@ -68,8 +68,9 @@ SEND_TIMEOUT_S: Final = 10.0
 _PLAIN_PROTOCOL: Final = "helios"
 """WebSocket subprotocol for a regular gateway connection.
 
-It must be offered first. Some servers, such as Node.js's `ws`, always accept the first subprotocol offered. If a relay
-subprotocol came first, they would be mistaken for relays.
+The subprotocol that a server accepts shows whether it is a regular gateway or a relay, which forwards its own
+observations. Some servers, such as Node.js's `ws`, always accept the first subprotocol offered. This subprotocol must
+therefore be offered first, or those servers would be mistaken for relays.
 """
 _CAUSES: Final = {
     4401: Cause.LOGIN_EXPIRED,
@@ -100,17 +101,17 @@ class LiveSocket:
     """A session's open WebSocket, and its replacement during a token renewal.
 
     Attributes:
-        epoch: Connection sequence number, unchanged by renewals.
+        epoch: The socket's ID in the `Connection` state machine. A replacement socket keeps the same ID.
         ws: The socket in use.
         opened_ns: Time at which the socket opened.
         is_relay: Whether the server is a relay, which forwards its own observations of a cluster.
         has_message: Whether a message has been received.
-        last_text: The last accepted message.
+        last_text: The last message forwarded to the monitor, or "". Provides the position to resume from.
         renewal: Task that opens and reads `successor`, or None if no renewal is in progress.
         successor: The socket that will replace `ws`, or None.
         is_ready: Set while `successor` is open and has delivered a message.
         handover: Merges the two streams of the latest renewal. None if there was no renewal or it failed.
-        unread: Remaining messages from each socket's latest frame.
+        unread: Messages not yet read from each socket's latest frame. One frame can contain several messages.
         closing: Lock that serializes `close` calls.
     """
 
@@ -139,7 +140,7 @@ class LiveSocket:
             await self.close()
 
     async def close(self) -> None:
-        """Close the socket, waiting at most twice `CLOSE_TIMEOUT_S`. Safe to call repeatedly."""
+        """Close the socket and any replacement, with a timeout of `2 * CLOSE_TIMEOUT_S`. Safe to call repeatedly."""
         async with self.closing:
             await asyncio.gather(*(_close(ws) for ws in (self.ws, self.successor) if ws is not None))
 
@@ -266,7 +267,8 @@ class HeliosSession:
     def poll(self, messages: frozenset[type[Body]], histograms: tuple[str, ...] = ()) -> None:
         """Set the message types to poll over REST while connected. Cheap to call repeatedly.
 
-        All responses are forwarded, including errors. The status is always polled if the WebSocket is blocked.
+        Responses are passed to `on_observation`, including error responses. If the WebSocket is blocked, for example by
+        a proxy, the status is polled whether or not it is requested here.
 
         Args:
             messages: The types of messages to request, such as `Latency`.
@@ -297,7 +299,10 @@ class HeliosSession:
         return await self._running.gateway.download_recording(self._connection.token, since_ns, until_ns, path)
 
     def reconnect_now(self) -> None:
-        """Connect immediately, even during backoff or after a rejection. An open socket is left alone."""
+        """Connect immediately, even during backoff or after a failure that stopped retries, such as a wrong password.
+
+        An open socket is left alone.
+        """
         self._add_input(Connect())
 
     def skip_backoff(self) -> None:
@@ -347,7 +352,11 @@ class HeliosSession:
         self._step()
 
     def _step(self) -> None:
-        """Drain the input queue. Inputs added re-entrantly are processed after the current input."""
+        """Pass each queued input to the state machine, and perform the resulting effects.
+
+        An effect can queue further inputs through a callback. They are processed after the current input, not
+        recursively.
+        """
         running = self._running
         if self._is_stepping or running is None:
             return
@@ -457,7 +466,13 @@ class HeliosSession:
     async def _run_socket(
         self, gateway: GatewayClient, epoch: int, opening: asyncio.Task[aiohttp.ClientWebSocketResponse]
     ) -> None:
-        """Wait for a WebSocket to open, then read from it until it closes."""
+        """Wait for a WebSocket to open, then read from it until it closes.
+
+        Args:
+            gateway: Redacts secrets in the messages and the close reason.
+            epoch: The socket's ID in the `Connection` state machine.
+            opening: The task that is opening the socket.
+        """
         try:
             # Shielded, because `_shutdown` decides when a socket that is being opened can be closed.
             ws = await shielded(opening)
@@ -487,8 +502,9 @@ class HeliosSession:
     def _start_renewal(self) -> None:
         """Start switching to a new socket that uses the renewed token.
 
-        Some gateways close a socket when its token expires. Does nothing for relays or for gateways that send sequence
-        numbers, because their streams can be resumed.
+        Some gateways close a socket when its token expires, so switching beforehand avoids losing messages. Relays and
+        gateways that send sequence numbers can resume their streams after a reconnect, so their sockets are not
+        replaced.
         """
         socket = self._socket
         running = self._running

@@ -20,7 +20,7 @@ MIN_SOCKET_AGE_S: Final = 0.5
 Closing it sooner can crash the Go gateway (wire.md §2, Closing).
 """
 SUSPENDED_S: Final = 15.0
-"""Gap in timer activity that indicates a system suspend or a frozen process."""
+"""Time without any timer or socket event after which the monitor assumes that it was suspended or frozen."""
 SLOW_S: Final = 6.5
 """Time without a complete message after which the connection counts as slow.
 
@@ -53,7 +53,7 @@ POLL_INTERVALS_S: Final = {
 }
 """Polling interval for each resource.
 
-These add up to 0.6 requests per second, below the 0.9 that the minimum request spacing (`MIN_INTERVAL_S`) allows.
+Polling every resource takes about 0.6 requests per second. The minimum request spacing (`MIN_INTERVAL_S`) allows 0.9.
 """
 MAX_HISTOGRAMS: Final = 4
 """Maximum number of histograms to poll.
@@ -80,14 +80,15 @@ class SocketLiveness:
     All times are in nanoseconds on the caller's clock; only their differences matter.
 
     Attributes:
-        epoch: The socket's sequence number.
+        epoch: The socket's ID, which increases with each attempt to open a socket.
         opened_ns: Time at which the socket opened, or None while connecting.
         has_message: Whether a message has been received.
-        is_unwanted: Whether the socket should be closed as soon as it is safe to do so.
+        is_unwanted: Whether the socket has been abandoned, and should be closed as soon as that is safe (`close_ns`).
         is_closing: Whether a close has been requested.
         ping_ns: Time of the next ping. Initially 0, so the first ping is due immediately.
         is_slow: Whether a message is arriving so slowly that a status is overdue.
-        resumed_ns: Time of the last resume from suspend, or None once the connection is confirmed to be alive.
+        resumed_ns: Time at which the system last woke from a suspend. None if there was no suspend, or if a frame has
+            since confirmed that the connection is alive.
     """
 
     epoch: int
@@ -121,7 +122,11 @@ class SocketLiveness:
         self._last_activity_ns = now_ns
 
     def on_bytes(self, size: int, now_ns: EpochNs) -> None:
-        """Record `size` received bytes. Partial messages also reset the receive timeout."""
+        """Record that `size` bytes arrived, and detect a slow connection.
+
+        A large message can take longer to arrive than the receive timeout allows. Once more than `_CONTROL_BYTES` of a
+        message have arrived, each further chunk therefore restarts the timeout.
+        """
         if self._partial_bytes > _CONTROL_BYTES:
             self._last_data_ns = now_ns
             self.is_slow = now_ns - max(self._last_frame_ns, self.resumed_ns or 0) > SLOW_S * NS
@@ -180,8 +185,8 @@ class ScheduledCall:
 class PollScheduler:
     """Schedules REST requests one at a time, within the Go gateway's rate limit (wire.md §1).
 
-    The limit is a per-user token bucket. It only refills if requests are at least a second apart, and rejected requests
-    drain it too.
+    The gateway enforces its limit with a per-user token bucket. The bucket only refills if requests are at least a
+    second apart, and rejected requests drain it too.
 
     Set `calls` and `histograms` to the resources to poll. Get each request from `next_call`, `start` it when due, and
     finish it with `end` or `cancel`. Missed polls are skipped: after a stall, each resource is requested once, most
@@ -210,8 +215,8 @@ class PollScheduler:
         """Return the next resource to poll and its due time, which may be in the future.
 
         Args:
-            required: Resources to poll in addition to the configured ones. Required resources ignore pauses, such as
-                the pause after a 404.
+            required: Resources to poll in addition to the configured ones. An error such as a 404 normally pauses
+                polling of that resource, but required resources are polled anyway. The rate limit still applies.
 
         Returns:
             The scheduled call, or None if a request is in flight or there is nothing to poll.
@@ -228,7 +233,7 @@ class PollScheduler:
         return ScheduledCall(call, max(due_ns(call), self._free_ns))
 
     def soonest(self, call: RestCall) -> ScheduledCall | None:
-        """Return `call` with the earliest start time that the rate limit allows, ignoring the polling schedule.
+        """Return the earliest slot that the rate limit allows for a one-off request, ignoring the polling schedule.
 
         Nothing is reserved or started. The result is None while any request is in progress.
         """
@@ -252,13 +257,16 @@ class PollScheduler:
         return self._current
 
     def end(self, number: int, status: int | None, now_ns: EpochNs, retry_after_s: float = 0.0) -> StartRead | None:
-        """Complete the in-flight request and return it, or return None if `number` does not match.
+        """Mark the in-flight request as finished, and delay further polling if the gateway refused the request.
 
         Args:
-            number: The request's `StartRead.number`.
-            status: The HTTP status of the response, or None if there was none.
+            number: The request's ID, as assigned by `start`.
+            status: The HTTP status of the response, or None if there was no response.
             now_ns: The current time.
             retry_after_s: Minimum delay before the next request.
+
+        Returns:
+            The finished request, or None if that request is no longer in flight, for example because it was cancelled.
         """
         read = self._current
         if read is None or read.number != number:

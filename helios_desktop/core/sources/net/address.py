@@ -13,9 +13,10 @@ from helios_desktop.core.model.observation import HELIOS_SOURCE
 Scheme = Literal["http", "https", "ssh"]
 
 PLUGIN_PORTS: Final[set[int]] = set()
-"""Ports that select a plugin's source instead of Helios.
+"""Well-known ports of the server types that plugins add, such as 2379 for etcd. Filled as plugins register.
 
-To reach a Helios gateway on one of these ports, the address must start with `ws://` or `wss://`.
+A `host:port` address with one of these ports is assumed to be that type of server. To reach a Helios gateway there, the
+address must start with `ws://` or `wss://`.
 """
 
 _INVALID: Final = "This is not a server address: enter host:port or https://host:port, like localhost:8080."
@@ -41,7 +42,7 @@ class Address:
     """Address of a gateway or cluster member.
 
     Attributes:
-        scheme: The transport. `ws://` and source-specific schemes are mapped to "http" or "https".
+        scheme: The transport. Schemes such as `ws://` and `etcd://` are mapped to "http" or "https".
         host: Host name or IP address. IPv6 addresses have no brackets and may include a zone: `fe80::1%eth0`.
         port: TCP port, or 0 for an `ssh://` address without a port.
         path: Reverse proxy path prefix without a trailing slash, or "".
@@ -80,9 +81,10 @@ class Address:
 
     @property
     def server_name(self) -> str:
-        """The host without its IPv6 zone, since a zone has no meaning on other machines.
+        """The host name to use for TLS verification and in the HTTP `Host` header.
 
-        For a Unix socket such as `/run/localhost:2379`, this is the file name without the port, as in etcdctl.
+        An IPv6 zone such as `%eth0` is removed, since it has no meaning on other machines. For a Unix socket, this is
+        the file name without the port, as in etcdctl: `/run/localhost:2379` gives `localhost`.
         """
         if self.is_socket:
             return self.host.rpartition("/")[2].partition(":")[0]
@@ -90,12 +92,15 @@ class Address:
 
     @property
     def name(self) -> str:
-        """The `host:port` and path prefix, which identify a gateway within its cluster."""
+        """The host, port and path prefix, such as `example.com:443/helios`. Identifies a gateway within its cluster."""
         return self.host_and_port + self.path
 
     @property
     def place(self) -> str:
-        """The host, port and path, normalized for comparison. For example, `127.0.0.1` and `::1` become `localhost`."""
+        """The host, port and path, normalized so that different spellings of an address compare equal.
+
+        For example, `127.0.0.1:8080` and `[::1]:8080` both become `localhost:8080`.
+        """
         host = self.host if self.is_socket else self.host.lower().removesuffix(".")
         with suppress(ValueError):
             host = str(ipaddress.ip_address(host))
@@ -116,7 +121,7 @@ class Address:
 
     @property
     def may_be_local(self) -> bool:
-        """Whether the host is a loopback address, or a name that might resolve to one."""
+        """Whether the host could be a loopback address. True for every host name, since no DNS lookup is made."""
         return self.is_loopback or not is_ip(self.host)
 
     @property
@@ -144,7 +149,7 @@ class Address:
 
 
 def short_name(addresses: Sequence[Address]) -> str:
-    """Return a short label for a cluster: `host:port`, or `host:port + 2` if it has two more gateways.
+    """Return a short cluster label: the first address and the number of others, if any, as in `node1:8080 + 2`.
 
     Returns "" if `addresses` is empty, as in a recording without a readable address.
     """
@@ -165,7 +170,11 @@ def is_ip(host: str) -> bool:
 
 
 def is_unambiguous_host(host: str) -> bool:
-    """Return whether untrusted text is exactly one ASCII host name, or one IP address in standard notation."""
+    """Return whether untrusted text is exactly one ASCII host name, or one IP address in standard notation.
+
+    Text that could be mistaken for another host is rejected. For example, resolvers read `010.0.0.1` as `8.0.0.1`, and
+    an IPv6 zone can contain arbitrary text.
+    """
     if is_ip(host):
         return "%" not in host  # an IPv6 zone may contain arbitrary text
 
@@ -187,7 +196,9 @@ def _is_host(host: str) -> bool:
 
 
 def ssh_address(text: str, source: str) -> Address:
-    """Parse a legacy SSH address, so that its saved cluster and history can still be identified.
+    """Parse a legacy `ssh://` address.
+
+    SSH connections are no longer supported, but the address is still needed to identify its saved cluster and history.
 
     Args:
         text: `[user@]host[:port][/host:port]`, without the scheme.

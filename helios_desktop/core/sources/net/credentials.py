@@ -20,11 +20,18 @@ _BEFORE_TOKEN: Final = re.compile(
     r"""[\s"'\ufeff]*((-H\s*["']?)?authorization["']?\s*[:=][\s"']*)?(bearer(\s+|$))?[\s"']*""", re.IGNORECASE
 )
 _MAX_LOCK_HOLD_S: Final = 3.0
-"""Maximum time that a login holds the login lock, so that an unreachable gateway cannot block other logins."""
+"""Maximum time that one login makes the next login wait.
+
+To avoid an account lockout, renewals and logins with an untested password run one at a time, under a lock. The lock is
+released after this time, so that an unreachable gateway cannot block the other logins.
+"""
 
 
 class _Key(NamedTuple):
-    """Lookup key for a username and password. `scope` names a gateway or a cluster, or is "" for all servers."""
+    """A username and password, and the servers to which their acceptance or rejection applies.
+
+    `scope` names a gateway or a cluster, or is "" for all servers.
+    """
 
     username: str
     password: str
@@ -36,7 +43,7 @@ class Credentials:
     """A username and password, a token, or both. Secrets are omitted from `repr`.
 
     The token is tried first. If there is a username, the session logs in when the token expires or is rejected.
-    Otherwise the token is used until the gateway rejects it.
+    Without a username, the token is used until the gateway rejects it.
 
     Attributes:
         username: The user to log in as, or "" to skip the login.
@@ -94,24 +101,29 @@ class RefusedPasswords:
     ) -> T:
         """Log in unless the password is blocked, and block it if the server rejects it.
 
-        A new password is tried on one gateway at a time, and a rejection blocks it for the whole cluster. Once any
-        gateway has accepted the password, a rejection applies only to the rejecting gateway, which might have its own
-        accounts.
+        Until a gateway in the cluster accepts the password, it is tried on one gateway at a time. Renewals also run one
+        at a time, because a cluster's tokens expire together and all its sessions could otherwise send an outdated
+        password at once.
+
+        The first matching case determines where a rejected password is blocked:
+
+        - For a renewal: on all servers, because the password must have changed.
+        - If a proxy sent the rejection: only on this gateway.
+        - If the password has worked in this cluster: only on this gateway, which might have its own accounts.
+        - Otherwise: in the whole cluster.
 
         Args:
-            credentials: The username and password that `log_in` sends.
+            credentials: The username and password that the callback sends.
             gateway: The server's `host:port` and path prefix.
-            log_in: Sends the login request.
-            is_renewal: Whether this gateway has accepted the password before. If so, a rejection means that the
-                password has changed, and blocks it for all servers. Renewals run one at a time, because a cluster's
-                tokens expire together and all its sessions would otherwise send the old password at once.
+            log_in: Callback that sends the login request.
+            is_renewal: Whether this gateway has accepted the password before.
             cluster: Key shared by all gateways in the cluster.
 
         Returns:
-            The result of `log_in`.
+            The callback's result.
 
         Raises:
-            CallError: The login failed, or the password was refused before.
+            CallError: The login failed, or the password is blocked.
         """
         account = credentials.username, credentials.password
         shared = _Key(*account, f"cluster {cluster}")
@@ -154,7 +166,10 @@ class RefusedPasswords:
         return bool(found)
 
     def allow_unconfirmed(self, credentials: Credentials) -> None:
-        """Unblock a password wherever it was rejected by a proxy rather than by the gateway."""
+        """Unblock a password wherever it was rejected by a proxy rather than by the gateway.
+
+        A proxy's rejection does not confirm that the password is wrong, so a scheduled retry can send it again.
+        """
         for key, (_gateway, failure) in list(self._refused.items()):
             if (key.username, key.password) == (credentials.username, credentials.password) and failure.diagnosis:
                 del self._refused[key]

@@ -49,8 +49,10 @@ class Endpoint:
 
     @property
     def may_send_secrets(self) -> bool:
-        """Whether sending secrets to this server is allowed.
+        """Whether sending secrets to this server is allowed, as far as is known before a DNS lookup.
 
-        True if the connection uses TLS, if the host might resolve to this machine, or if the user allows plaintext.
+        Secrets require TLS, a loopback address, or the user's permission to use plaintext. Every host name passes this
+        check, because it could resolve to a loopback address. `HttpClient` checks the resolved address when it
+        connects.
         """
         return self.address.is_encrypted or self.address.may_be_local or self.allows_plain_text

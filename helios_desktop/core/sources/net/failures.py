@@ -182,9 +182,9 @@ MESSAGES: Final = {
     ),
 }
 _UNKNOWN: Final = FailureTemplate("Connection failed", "")
-"""Fallback message for causes that belong to a plugin that is not installed."""
+"""Fallback message for a cause whose own message would come from a plugin that is not installed."""
 _MEMBER_MESSAGES: Final[dict[Cause, FailureTemplate]] = {}
-"""Failure messages that override the defaults when the server is a cluster member."""
+"""Messages that replace the defaults when the server is a cluster member rather than a gateway. Added by plugins."""
 _DIAGNOSED: Final = {
     Diagnosis.FORWARDED_PORT: FailureTemplate(
         "No connection through the tunnel or forwarded port",
@@ -336,9 +336,10 @@ def explain(cause: Cause, detail: str, server: str = SERVER, diagnosis: Diagnosi
 
     Args:
         cause: The category of the failure.
-        detail: Untranslated OS or server message, or "". For `TOO_MANY_LOGINS` it is the
-            time to wait, like "40 s".
-        server: Noun used for the server, such as "gateway". `MEMBER` also selects the messages for members.
+        detail: The OS's or server's own error text, or "". If the cause is `TOO_MANY_LOGINS`, pass the time to wait
+            instead, such as "40 s".
+        server: Noun used for the server, such as "gateway". If it is `MEMBER`, messages written for cluster members
+            take precedence over the defaults.
         diagnosis: A refinement of `cause`, which can replace the message or its advice.
     """
     messages = MESSAGES | _MEMBER_MESSAGES if server == MEMBER else MESSAGES
@@ -372,12 +373,14 @@ def status_text(status: int) -> str:
 
 
 def diagnose_socket_failure(socket_failure: Failure, status: int | None, rest_failure: Failure | None) -> Failure:
-    """Diagnose a failed WebSocket connection using the result of a REST status probe.
+    """Choose the failure to report after a WebSocket connection has failed.
+
+    The caller first sends a REST status request to the same gateway, to test whether only WebSockets are blocked.
 
     Args:
         socket_failure: The WebSocket connection failure.
-        status: The HTTP status of the REST request, or None without a response.
-        rest_failure: The REST failure, or None if the request succeeded.
+        status: The HTTP status of the REST response, or None if there was no response.
+        rest_failure: The REST request's failure, or None if it succeeded.
 
     Returns:
         A `SOCKET_BLOCKED` failure if the REST request succeeded, or `rest_failure` if the gateway itself refused that

@@ -38,9 +38,10 @@ class HttpClient:
     """HTTP client for a single server. Create it on a running event loop, and call `close` when done.
 
     A request with secrets fails with `Cause.PLAIN_TEXT` unless it uses TLS or goes directly to a loopback address. The
-    check also covers addresses discovered from a server. `Endpoint.allows_plain_text` disables the check.
+    check applies whether the user or another server supplied the address. `Endpoint.allows_plain_text` disables the
+    check.
 
-    Redirects are not followed.
+    `request` does not follow redirects, but `open_socket` does unless the middleware rejects them.
     Cookies are kept in memory to support load balancers with sticky sessions.
 
     Args:
@@ -147,7 +148,7 @@ class HttpClient:
             self.redactor.set_cookies(cookies)
 
     def describe_page(self, text: str, body: str) -> str:
-        """Return an error detail that describes an unexpected web page.
+        """Return an error detail for an unexpected web page, such as `403 Forbidden: “Access denied”`.
 
         The detail quotes the page's title. It also mentions the proxy, if a proxy could have sent the page.
 
@@ -201,7 +202,15 @@ class HttpClient:
     async def _route(
         self, timeout_s: float, *, has_secret: bool
     ) -> AsyncIterator[tuple[aiohttp.ClientSession, dict[str, Any]]]:
-        """Yield the session and options for a request, converting network errors to `CallError`."""
+        """Yield the aiohttp session and the proxy and TLS options for a request.
+
+        Network errors in the `async with` block are converted to `CallError`.
+
+        Args:
+            timeout_s: Timeout for the whole block.
+            has_secret: Whether the request has a password or token. If so, it bypasses proxies and can only reach
+                loopback addresses, unless the endpoint uses TLS or allows plaintext.
+        """
         if has_secret and self._loopback_only is not None:
             session = self._loopback_only
             proxy = None

@@ -25,7 +25,10 @@ _PLAIN_TEXT_ERRORS: Final = frozenset({"WRONG_VERSION_NUMBER", "RECORD_LAYER_FAI
 
 
 def failure_of_request(error: BaseException, address: Address, proxy: Proxy | None) -> Failure:
-    """Convert an HTTP request exception to a `Failure`, taking the proxy into account.
+    """Convert an HTTP request exception to a `Failure`.
+
+    If a proxy was unreachable or refused the request, the failure is attributed to the proxy. Other failures are
+    attributed to the server, and their detail mentions any proxy that was used.
 
     Args:
         error: An aiohttp, ssl or OS error. Other exceptions are re-raised.

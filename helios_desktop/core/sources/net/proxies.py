@@ -1,4 +1,7 @@
-"""Select an HTTP proxy from environment variables, following curl's rules unless the source overrides them."""
+"""Select an HTTP proxy from environment variables.
+
+Selection follows curl's rules by default. A data source plugin can register its own rules for its addresses.
+"""
 
 import os
 import re
@@ -22,7 +25,7 @@ FindProxy = Callable[[Address], tuple[str, str]]
 Returns the variable's name and value, or ("", "") for a direct connection.
 """
 PROXY_FINDERS: Final[dict[str, FindProxy]] = {}
-"""Functions that select the proxy environment variable for an address, keyed by source name."""
+"""Proxy selection functions that data sources have registered in place of curl's rules, keyed by source name."""
 _CURL_VARIABLES: Final = {
     "http": ("http_proxy", "all_proxy", "ALL_PROXY"),  # curl ignores HTTP_PROXY, which a CGI request can set
     "https": ("https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"),
@@ -84,9 +87,10 @@ def first_set(*variables: str) -> tuple[str, str]:
 
 
 def _find_as_curl(address: Address) -> tuple[str, str]:
-    """Select the proxy variable using curl's rules.
+    """Return the name and value of the proxy variable that curl would use, or ("", "") for a direct connection.
 
-    `no_proxy` entries have no port, surrounding dots are ignored, and `*` is only valid as the entire value.
+    Hosts listed in `no_proxy` bypass the proxy. Its entries cannot specify a port, and their leading and trailing dots
+    are ignored. `*` matches all hosts, but only if it is the variable's entire value.
     """
     _variable, text = first_set("no_proxy", "NO_PROXY")
     host = address.server_name.rstrip(".")

@@ -39,7 +39,7 @@ def interception(status: int, location: str = "", host: str = "", *, is_foreign:
         location: The `Location` header. Only its scheme and host are shown, since the rest can contain a secret.
         host: The requested host, used to recognize a redirect from HTTP to HTTPS. Pass "" if the request used TLS.
         is_foreign: Whether the response has a format that the expected server never sends, such as a web page. If
-            False, only redirects, 407 and 511 are detected.
+            False, only redirects, 407 (proxy login required) and 511 (network login required) are detected.
     """
     text = status_text(status)
     if 300 <= status < 400:

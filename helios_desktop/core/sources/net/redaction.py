@@ -19,19 +19,28 @@ _MAX_REMEMBERED: Final = 16
 _MAX_SEARCHED_CHARACTERS: Final = 4_096
 """Number of leading characters of an error message to scan for secrets. The rest is never displayed."""
 _MAX_KEPT_CHARACTERS: Final = 65_536
-"""Maximum length of JSON text that is redacted string by string. Longer text is truncated or replaced."""
-_MAX_FIELDS: Final = 16
-"""Maximum number of sensitive JSON fields, such as "error" or "token", to redact in one regular message."""
-_MAX_MATCHED_CHARACTERS: Final = 100_000
-"""Maximum number of characters matched against secrets in one text. Beyond it, the whole text is redacted.
+"""Maximum length of JSON text whose strings are redacted individually, which preserves its structure.
 
-This bounds CPU time, because a malicious server can craft a token and an error message that match at every position.
+If a secret is found, a longer error message is truncated to this length and redacted as plain text. In a non-error
+message, a sensitive field with a longer value is replaced entirely by "…".
+"""
+_MAX_FIELDS: Final = 16
+"""Maximum number of sensitive JSON fields, such as "message" or "token", to redact in one non-error message.
+
+Further fields are treated like the rest of the message, where only long secrets are redacted.
+"""
+_MAX_MATCHED_CHARACTERS: Final = 100_000
+"""Maximum total length of all full and partial secret matches in one text.
+
+A malicious server can craft a token and an error message that match at every position. To bound CPU time, the search
+stops beyond this limit, and the whole text is replaced by "…".
 """
 _MIN_CHARACTERS: Final = 4
 _MIN_PREFIX_CHARACTERS: Final = 8
 """Minimum length at which a prefix of a secret is always redacted.
 
-A match this long is unlikely to be a coincidence, so the surrounding text is not checked.
+A server that truncates its message can echo just the start of a secret. A match this long is unlikely to be a
+coincidence. Whether a shorter match is redacted depends on the surrounding text.
 """
 _MIN_TOKEN_CHARACTERS: Final = 16
 _KEY: Final = re.compile(r"[\w+/]{16}|[0-9a-f]{12}")
@@ -54,7 +63,7 @@ class Redactor:
     """Replaces known secrets with "…", including their JSON-, HTML- and URL-escaped forms."""
 
     def __init__(self, *secrets: str) -> None:
-        """Create a redactor with permanent secrets, which are never evicted."""
+        """Create a redactor that always redacts `secrets`, however many more are added with `remember`."""
         self._permanent = frozenset[str]().union(*map(_encoded_forms, secrets))
         self._recent: dict[str, frozenset[str]] = {}
         self._cookies = frozenset[str]()
@@ -84,7 +93,10 @@ class Redactor:
         self._all = sorted(self._permanent.union(self._cookies, *self._recent.values()), key=len, reverse=True)
 
     def may_contain_secret(self, text: str) -> bool:
-        """Return whether the text may contain a secret or a prefix of one."""
+        """Return whether the text appears to contain a secret or a prefix of one.
+
+        Also returns True if the text has too many partial matches to check them all.
+        """
         return self._hide(text) != text
 
     def detail(self, text: str) -> str:
@@ -93,7 +105,9 @@ class Redactor:
         return detail_of(self._hide(text[:_MAX_SEARCHED_CHARACTERS] + " …").removesuffix(" …"))
 
     def error(self, text: str, exempt: Collection[str | None] = ()) -> str:
-        """Redact secrets of any length from an error or unrecognized message.
+        """Redact secrets from an error message or an unrecognized message.
+
+        Unlike `data`, this searches the whole message for short secrets as well as long ones.
 
         Args:
             text: Plain text or JSON. Redacted JSON remains valid, except that very long text is truncated.
@@ -108,7 +122,7 @@ class Redactor:
         return self._hide_in_strings(text, exempt)
 
     def data(self, text: str) -> str:
-        """Redact secrets from a regular JSON message. Use `error` for error messages.
+        """Redact secrets from a non-error JSON message. Use `error` for error messages.
 
         Secrets of 16 or more characters are replaced everywhere. Shorter secrets are replaced only in fields such as
         "error", "message" and "password", because a short password can also be a node's name.
@@ -155,10 +169,12 @@ class Redactor:
 
 
 def _is_secret(secret: str, text: str, start: int, end: int) -> bool:
-    """Return whether the match at `text[start:end]` should be redacted.
+    """Return whether `text[start:end]`, which matches the secret or a prefix of it, should be redacted.
 
-    The match is the secret or a prefix of it. A short match could be a coincidence, so the surrounding text is checked
-    too.
+    A long match is always redacted. A short match could be a coincidence, so it must meet a further condition:
+
+    - A prefix must be followed by an ellipsis, which suggests that the secret was truncated.
+    - A complete secret must end a word. If it is very short, it must also start a word.
     """
     if end - start >= _MIN_PREFIX_CHARACTERS:
         return True

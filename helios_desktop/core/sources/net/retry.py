@@ -21,7 +21,8 @@ FIRST_LOGIN_RETRY_S: Final = 60.0
 MAX_LOGIN_RETRY_S: Final = 600.0
 """Maximum delay between login retries.
 
-The backoff allows at most 4 failed logins in 10 minutes, which stays below fail2ban's default ban threshold of 5.
+The delay starts at `FIRST_LOGIN_RETRY_S` and doubles up to this limit. That allows at most 4 failed logins in 10
+minutes, which stays below fail2ban's default ban threshold of 5.
 """
 
 MAX_RETRY_AFTER_S: Final = 60.0
@@ -104,9 +105,10 @@ class RetryScheduler:
 
     Pass each connection change to `on_change`, and periodically reconnect the sessions that `take_due` returns.
 
-    Permanent failures, such as a wrong password, are never retried (see `is_final`). If a proxy intercepted the login,
-    repeated attempts could lock the account that all members share. Such sessions therefore retry one at a time, with
-    long pauses. As soon as one succeeds, the others retry immediately.
+    Permanent failures, such as a wrong password, are never retried (see `is_final`). A proxy's rejection of a login is
+    retried, but it could be masking a wrong password. Repeated attempts would then risk locking the account that all
+    members share. The affected sessions therefore retry one at a time, with long pauses. As soon as one succeeds, the
+    others retry immediately.
 
     Args:
         has_user: Whether the application is interactive. If so, setup errors such as a missing login are retried only
@@ -158,8 +160,11 @@ class RetryScheduler:
     def take_due(self, now_ns: int) -> list[str]:
         """Return the names of the sessions that are due to reconnect, and reschedule them.
 
-        A session that fails the same way again reports no state change. Each returned session therefore gets a
-        fallback retry after `MAX_LOGIN_RETRY_S`. `now_ns` must come from the monitor's steady clock (`steady_ns`).
+        Normally, a retry is scheduled when a session reports a state change. A session that fails the same way again
+        reports no change, so each returned session gets a fallback retry after `MAX_LOGIN_RETRY_S`.
+
+        Args:
+            now_ns: The current time on the monitor's steady clock (`steady_ns`).
         """
         due = [session for session, at_ns in self.waiting.items() if at_ns is not None and at_ns <= now_ns]
         for session in due:
@@ -189,18 +194,21 @@ def _backoff_ns(first_s: float, attempt: int, max_s: float) -> int:
 def is_final(cause: Cause, diagnosis: Diagnosis) -> bool:
     """Return whether a rejected session must not be retried automatically.
 
-    This is the case if the server itself refused the password, or if the address is unsupported or unapproved.
+    This is the case if the server itself refused the password, if this installation does not support the address, or if
+    the user has not approved sending the stored secret to that host with those TLS settings.
     """
     return cause in {Cause.UNSUPPORTED, Cause.UNAPPROVED} or (cause is Cause.BAD_CREDENTIALS and not diagnosis)
 
 
 def needs_user(cause: Cause, *, has_worked: bool) -> bool:
-    """Return whether a failure probably needs user action. The session then stops until `RetryScheduler` restarts it.
+    """Return whether a failure probably needs user action, such as correcting a password or an address.
+
+    After such a failure, the session stops reconnecting. `RetryScheduler` decides whether and when to retry anyway.
 
     Args:
         cause: The failure cause.
-        has_worked: Whether the session has received data before. If so, responses from the wrong server are treated as
-            transient.
+        has_worked: Whether the session has received data before. If so, a response from a proxy or an unrelated server
+            is treated as transient, rather than as a wrong address.
     """
     return cause in _REJECTIONS or (cause in _REJECTIONS_AT_FIRST and not has_worked)
 
@@ -208,6 +216,7 @@ def needs_user(cause: Cause, *, has_worked: bool) -> bool:
 def is_rejection(cause: Cause) -> bool:
     """Return whether a token request failed because of the server's response rather than a network error.
 
-    If the server responded, another authentication method might still work.
+    If the server responded, another authentication method might still work, such as a login after a failed token
+    refresh. Server errors and login rate limits therefore count as rejections here.
     """
     return cause in {*_REJECTIONS, Cause.NOT_HELIOS, Cause.SERVER_ERROR, Cause.TOO_MANY_LOGINS}

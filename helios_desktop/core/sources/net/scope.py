@@ -47,7 +47,11 @@ class Destination:
         return other.host == self.host and (other.is_encrypted or not self.is_encrypted)
 
     def with_options(self, options: Tls) -> "Destination":
-        """Return a copy with the non-empty TLS settings from `options` applied."""
+        """Return this destination with its certificate verification settings overridden by `options`.
+
+        The options can turn verification off, or replace the CA file or server name. Empty options are ignored. A
+        destination that does not verify certificates is returned unchanged.
+        """
         if not self.is_verified:
             return self
         if options.skips_verify:
@@ -79,8 +83,8 @@ class Scope:
 
     Attributes:
         approved: The destinations that the user has approved.
-        temporary: The approved destinations with the command-line TLS options applied. Each entry allows only an
-            identical destination, and only until the application exits.
+        temporary: The approved destinations with the command-line TLS options applied. Passing an option counts as
+            consent, but only until the application exits. Each entry allows only an identical destination.
     """
 
     approved: frozenset[Destination] = frozenset()
@@ -98,7 +102,10 @@ class Scope:
         return destination in self.temporary or self.is_approved(destination)
 
     def with_options(self, options: Tls) -> "Scope":
-        """Return a scope that temporarily allows the approved hosts with these command-line TLS options."""
+        """Return a scope that also allows the approved hosts with these command-line TLS options.
+
+        Passing an option counts as consent for this run only, so the permanent approvals are unchanged.
+        """
         return replace(self, temporary=frozenset(approval.with_options(options) for approval in self.approved))
 
     def describe_change(self, destination: Destination) -> str:

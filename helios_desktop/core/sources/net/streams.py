@@ -151,10 +151,18 @@ async def _connect_socket(address: Address) -> socket.socket:
 
 
 async def _open_tunnel(proxy: Proxy, address: Address, on_failure: ExitStack) -> tuple[asyncio.Transport, Receiver]:
-    """Open an HTTP CONNECT tunnel to `address` through the proxy.
+    """Open an HTTP CONNECT tunnel to a server through a proxy.
 
-    Returns the transport, and a receiver that holds any data that followed the proxy's response. Raises `CallError` if
-    the proxy is unreachable or does not open the tunnel.
+    Args:
+        proxy: The proxy to connect to.
+        address: The server at the far end of the tunnel.
+        on_failure: The caller's cleanup stack for a failed attempt. A callback that aborts the connection is added.
+
+    Returns:
+        The transport, and a receiver that holds any data that followed the proxy's response.
+
+    Raises:
+        CallError: The proxy is unreachable or does not open the tunnel.
     """
     url = proxy.url
     scheme: Scheme = "https" if url.scheme == "https" else "http"

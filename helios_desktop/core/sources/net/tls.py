@@ -18,7 +18,7 @@ from helios_desktop.core.system.certificates import system_context
 
 HTTP_1: Final = "http/1.1"
 HTTP_2: Final = "h2"
-"""ALPN protocol identifiers."""
+"""Identifier that offers HTTP/2 during a TLS handshake (ALPN). `HTTP_1` is the equivalent for HTTP/1.1."""
 
 NOT_VERIFIED: Final = "Certificates are not verified, so anyone on the network path can pose as this cluster."
 NOT_VERIFIED_ADVICE: Final = "Set a CA file instead of skipping the verification."
@@ -52,7 +52,8 @@ class Tls:
     )
     """SSL context cache, keyed by ALPN protocol.
 
-    Each entry holds the file versions at the last load attempt, and the last context that loaded successfully.
+    Each entry is a pair. The first item holds fingerprints of the certificate and key files at the last load attempt,
+    to detect changes. The second is the last context that loaded successfully.
     """
 
     @property
@@ -149,10 +150,14 @@ SYSTEM_TLS: Final = Tls()
 
 @contextmanager
 def _readable(path: str) -> Iterator[str]:
-    """Yield `path` unchanged or, if it is a pipe, the path of a new pipe with the same contents.
+    """Yield a path from which a certificate or key can be read, even if it has been read before.
 
-    A pipe, such as the shell's `<(…)`, can only be read once. Its contents are cached in memory, so that private keys
-    never reach the disk. Raises `OSError` if the pipe cannot be read.
+    A pipe, such as the shell's `<(…)`, can only be read once. Its contents are therefore cached, and each call yields
+    the path of a new pipe with those contents. The cache is in memory, so that private keys never reach the disk. Any
+    other path is yielded unchanged.
+
+    Raises:
+        OSError: The pipe cannot be read.
     """
     if not path or not Path(path).is_fifo():  # "" means the working directory, which may be inaccessible
         yield path

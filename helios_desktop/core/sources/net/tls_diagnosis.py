@@ -24,7 +24,10 @@ REJECTION_WITHIN_S: Final = 0.5
 Twice the handshake's duration is added to allow for slow networks.
 """
 _HTTP_2_PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
-"""HTTP/2 connection preface with empty settings. It is not a request, but any HTTP server responds to it."""
+"""HTTP/2 connection preface with empty settings, sent to test whether a port responds without TLS.
+
+Any HTTP server responds to these bytes, although they request no resource.
+"""
 _TLS_ALERT: Final = b"\x15"
 _MAX_HOSTS: Final = 5
 _ANY_SERVER: Final = Tls(skips_verify=True)
@@ -52,8 +55,8 @@ async def diagnose(error: BaseException, address: Address, tls: Tls) -> Failure:
 async def diagnose_closed(address: Address, tls: Tls, protocol: str = HTTP_1) -> Failure | None:
     """Probe a server to determine why it closed a new connection without responding.
 
-    This takes at most the probe timeout (`PROBE_TIMEOUT_S`) plus the wait for a rejection (`REJECTION_WITHIN_S`).
-    Returns None if the probe times out or hits a network error.
+    This takes at most the probe timeout (`PROBE_TIMEOUT_S`) plus the wait for a certificate rejection
+    (`REJECTION_WITHIN_S`).
 
     Args:
         address: The server.
@@ -61,7 +64,8 @@ async def diagnose_closed(address: Address, tls: Tls, protocol: str = HTTP_1) ->
         protocol: The ALPN protocol to offer.
 
     Returns:
-        The failure if the port requires TLS, or the server rejects the client's certificate; otherwise None.
+        A failure if the address is unencrypted but the port requires TLS, or if the server rejects the client's
+        certificate. None if the probe finds neither problem, times out or hits a network error.
     """
     with suppress(CallError, *CONNECT_ERRORS):
         async with asyncio.timeout(PROBE_TIMEOUT_S + REJECTION_WITHIN_S):
@@ -133,7 +137,11 @@ def _failure(address: Address, diagnosis: Diagnosis, text: str) -> Failure:
 
 
 def _is_rejection(error: BaseException | None, tls: Tls) -> bool:
-    """Return whether the error is a TLS alert about the client certificate."""
+    """Return whether the error is a TLS alert about the client certificate.
+
+    Before TLS 1.3, a missing certificate has no alert of its own. A generic handshake failure alert therefore also
+    counts if `tls` has no client certificate.
+    """
     if not isinstance(error, ssl.SSLError):
         return False
 

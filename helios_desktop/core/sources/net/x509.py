@@ -18,8 +18,8 @@ class X509(NamedTuple):
     """Summary of an X.509 certificate. All strings are sanitized and truncated.
 
     Attributes:
-        subject: The owner's common name, otherwise the organisation.
-        issuer: The CA's common name, otherwise the organisation.
+        subject: The owner's common name, or its organisation if it has none. "without a name" if both are missing.
+        issuer: The CA's name, chosen in the same way as `subject`.
         valid_from_s: Start of the validity period, as Unix time.
         expires_s: End of the validity period, as Unix time.
         hosts: The DNS names and IP addresses among the subject alternative names.

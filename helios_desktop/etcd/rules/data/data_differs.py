@@ -18,8 +18,9 @@ from helios_protocol.sorting import sorted_names
 _CONFIRMATIONS: Final = 3
 """Number of consecutive revision mismatches required before the rule fires.
 
-etcd reads the revision before the log indices, so a write in between can cause a single false mismatch. Requiring three
-gave no false alarms in our tests.
+Members at the same applied index should have the same revision. However, etcd reads the revision before the log indices
+when it reports its status, so a write in between can cause a single false mismatch. Requiring three gave no false
+alarms in our tests.
 """
 
 
@@ -77,7 +78,12 @@ def _by_revisions(context: RuleContext) -> Finding | None:
 
 
 def _missing_revisions(report: MemberReport, other: MemberReport) -> list[int]:
-    """Return how far a member's revision was behind the other's at each log position that both reported."""
+    """Return how many revisions one member (`report`) was behind another (`other`) after applying the same entries.
+
+    Two statuses are comparable if they have the same leader, term and applied index. The result has one difference for
+    each status in `report` that has a comparable status in `other`. A negative value means that the first member was
+    ahead.
+    """
     theirs: dict[tuple[object, ...], int] = {}
     for position, revision in _revisions(other):
         theirs[position] = max(revision, theirs.get(position, 0))

@@ -51,10 +51,10 @@ class _LargeReads(NamedTuple):
 
 
 def _large_reads(measurements: Sequence[Measurement]) -> _LargeReads | None:
-    """Return the large reads in these measurements, or None if they are too few or too small.
+    """Summarize the large reads in these measurements, or return None if their total or average size is too small.
 
-    etcd's response counter can increase seconds before its sent bytes counter does. Reads from the measurement just
-    before each burst of traffic are therefore counted too.
+    The average size is the bytes sent divided by the number of reads. etcd can count a read seconds before it counts
+    the bytes sent for it. The number of reads therefore includes the measurement just before each burst of traffic.
     """
     if sum(measurement.client_bytes for measurement in measurements) < _MIN_BYTES:
         return None

@@ -25,9 +25,14 @@ Shorter windows require steeper growth.
 
 
 def _before_leak(report: MemberReport, *, is_open: bool) -> Usage | None:
-    """Return the sample at which the watcher count started to grow, or None if there is no leak.
+    """Check a member for a watcher leak, and return the baseline sample from which the growth was measured.
 
-    `is_open` means that the leak is already being reported, in which case lower thresholds apply.
+    Args:
+        report: The member's report.
+        is_open: Whether the leak is already being reported. If so, lower thresholds apply.
+
+    Returns:
+        The first sample of the window in which the watcher count grew, or None if there is no leak.
     """
     margin = 2 if is_open else 1
     for span_ns, (least, share) in _LEAKS.items():

@@ -30,7 +30,11 @@ def _versions(context: RuleContext) -> dict[str, tuple[int, ...]]:
 
 
 def _running_since_ns(context: RuleContext, node: str) -> int:
-    """Return the process start time or, if the uptime is unknown, the time the connection was opened."""
+    """Return the time since which a member is known to have run without a restart.
+
+    Use the process start time if the member has reported it over the monitor's current connection. Otherwise, use the
+    time that connection was opened or, failing that, the current time.
+    """
     observer = context.evidence.valid_observers[node]
     start = observer.report.started_ns
     opened_ns = observer.connection.opened_ns

@@ -51,10 +51,19 @@ def _find(context: RuleContext) -> Iterator[Finding]:
 
 
 def _ends(context: RuleContext, missing: Mapping[str, int], peers: int) -> tuple[str, ...]:
-    """Return the member that all missing links have in common, or both ends of a single broken link.
+    """Return the members to blame for the missing links.
 
     Each member's metrics show how many links it has, but not to which peers, so the result is inferred from all
-    members' counts. It is empty if the counts are inconclusive.
+    members' counts. Members that were blamed recently and still lack a link take precedence.
+
+    Args:
+        context: The rule context.
+        missing: The number of missing links that no other fault explains, for each member that has any.
+        peers: The number of links that each member should have.
+
+    Returns:
+        The members that several missing links have in common, or both ends of a single broken link. Empty if the
+        counts are inconclusive.
     """
     earlier_ends = tuple(node for node in missing if context.recent(node, "broken_link", STABLE_NS))
     if earlier_ends:
@@ -81,7 +90,7 @@ def _ends(context: RuleContext, missing: Mapping[str, int], peers: int) -> tuple
 
 
 def _recently_faulty(context: RuleContext) -> set[str]:
-    """Return the members that were recently lost or showed symptoms of packet loss.
+    """Return the members that were recently unreachable or partitioned, or showed symptoms of packet loss.
 
     They are included even if all their links appear to be back. Links are counted from heartbeats, so a burst of
     delayed heartbeats on one link can hide that another link is down.
@@ -116,9 +125,9 @@ def _count_unexplained_links(context: RuleContext, node: str, report: MemberRepo
 
 
 def _has_all_links(context: RuleContext, node: str) -> bool:
-    """Return whether the member has all its expected peer connections, or False if their number is unknown.
+    """Return whether the member has all its expected peer links, or False if its link count is unknown.
 
-    One missing connection is tolerated for each lost member.
+    One missing link is tolerated for each unreachable or partitioned member.
     """
     if not is_measured(context, node) or context.evidence.measurements(node)[-1].links is None:
         return False

@@ -41,7 +41,8 @@ _FADING: Final = 0.6  # heuristic: between that decay ratio and a steady value
 _OTHER_CAUSES: Final = ("frozen", "overload", "partitioned", "starved", "unreachable")
 """Causes other than a slow network that increase a member's measured round-trip times.
 
-etcd publishes a moving average, so the times are ignored for four intervals (`_PROBE_NS`) after such a fault.
+etcd publishes the times as a moving average, which stays high for a while after such a fault. The member's times are
+therefore ignored for four more publishing intervals (`_PROBE_NS` each).
 """
 _FAST_SYNC_MS: Final = 50.0  # heuristic: a tenth of the slow write threshold
 
@@ -53,8 +54,8 @@ def _find(context: RuleContext) -> list[Finding]:
 def _slow_probes(context: RuleContext) -> Iterator[Finding]:
     """Return a finding for each link on which etcd measures high round-trip times.
 
-    The members at both ends must measure a high time. This rules out a paused process, for which only its peers measure
-    long round trips.
+    A paused process also causes high round-trip times, but only in its peers' measurements. To rule that out, the
+    members at both ends of the link must measure a high time.
     """
     slow_links = {}
     for ends in combinations(sorted(context.members), 2):
@@ -95,7 +96,8 @@ def _long_probe(context: RuleContext, node: str, peer: str) -> Sourced[PeerRound
 def _waiting_writes(context: RuleContext) -> Iterator[Finding]:
     """Yield a cluster-wide finding if writes are slow and only the network can explain it.
 
-    A write waits for the disks, the apply queue and a round trip, so this works by ruling out the first two.
+    A write waits for the disks, the apply queue and a network round trip. If the disks are fast and no member has an
+    apply backlog or another fault, the network is the probable cause.
     """
     evidence = context.evidence
     nodes = context.writes.troubled

@@ -16,13 +16,20 @@ from helios_desktop.core.model.member_report import RESERVED_FILES, Measurement,
 from helios_desktop.etcd.rules.metrics import measured_members
 
 _NEAR_PERCENT: Final = 80
-"""Percentage of the limit at which etcd logs a warning."""
+"""Percentage of the open file limit at which an informational finding is raised. etcd logs a warning there too."""
 _FAR_PERCENT: Final = 70
-"""Percentage of the limit below which the finding is resolved."""
+"""Percentage of the open file limit below which an active finding is resolved."""
 
 
 def limit_text(name: str, latest: Measurement) -> str:
-    """Return a message if the member has reached its open file limit, otherwise ""."""
+    """Return a message if a member has no file descriptors left for new clients, otherwise "".
+
+    For example: "node1 has 900 of 1 024 open files, and the last 150 are not for clients."
+
+    Args:
+        name: The subject of the sentence: the member's name, or a pronoun such as "It".
+        latest: The member's latest measurement.
+    """
     if not latest.is_at_file_limit:
         return ""
     return f"{name} has {_counts(latest)} open files, and the last {RESERVED_FILES} are not for clients."

@@ -80,7 +80,8 @@ def _has_work(context: RuleContext, node: str, report: MemberReport, stalled: Se
 def _has_resumed(context: RuleContext, node: str) -> bool:
     """Return whether the member has resumed syncing its log or sending Raft messages.
 
-    The absence of pending writes is not enough, because a member with a hung disk looks idle once its clients give up.
+    A hung disk fault cannot end until this is true. The absence of pending writes does not show recovery, because they
+    also disappear when clients give up on a member whose disk is still hung.
     """
     if not is_participating(context, node):
         return False

@@ -33,7 +33,7 @@ _IN_A_ROW: Final = 3
 Two are not enough, because a single one-second spike can span two measurements.
 """
 _MOST_MEASUREMENTS: Final = 12
-"""Number of the last 16 measurements that must have a high p99 write time for the disk to count as slow.
+"""Number of the last 16 measurements that need at least 1% slow writes for the disk to count as slow.
 
 The threshold excludes periodic spikes: one spike every 10 s affects at most 8 of the 16 measurements.
 """
@@ -57,7 +57,15 @@ def _is_slow(measurement: Measurement, writes: DiskWrites) -> bool:
 
 
 def _last_slow_period(samples: list[tuple[Measurement, DiskWrites]]) -> list[tuple[Measurement, DiskWrites]]:
-    """Return the most recent run of slow measurements that is longer than a brief spike."""
+    """Return the samples of the latest period in which the disk was persistently slow, or an empty list.
+
+    A run of slow measurements qualifies if it has at least `_IN_A_ROW` of them, or at least two whose total sync time
+    exceeds `HICCUP_MS`. Measurements with at least 1% slow writes also form a period, even with gaps between them, if
+    there are at least `_MOST_MEASUREMENTS`.
+
+    Args:
+        samples: A member's measurements, oldest first, each paired with its statistics for one kind of disk write.
+    """
     # etcd's documentation recommends monitoring the 99th percentile.
     tails = [(measurement, writes) for measurement, writes in samples if 100 * writes.slow >= writes.stats.count]
     periods = [tails] if len(tails) >= _MOST_MEASUREMENTS else []

@@ -27,8 +27,8 @@ _HOUR_NS: Final = 60 * MINUTE_NS
 _LONG_NS: Final = 15 * MINUTE_NS
 """Longest window over which database growth is measured.
 
-The window is split into thirds for comparison. Kubernetes compacts every 5 min by default, so each third
-includes a compaction.
+Growth only counts if usage rises from each third of the window to the next. Kubernetes compacts every 5 min by default,
+so each third includes a compaction, and growth that compaction reclaims is ignored.
 """
 _HORIZONS_NS: Final = {_LONG_NS: 4 * _HOUR_NS, 3 * MINUTE_NS: 30 * MINUTE_NS, 30 * NS: 3 * MINUTE_NS}
 """Map from the length of a growth window to how far ahead its growth is extrapolated.
@@ -88,7 +88,9 @@ class SpaceUse(NamedTuple):
 
     Attributes:
         kind: `KEYS` for current values, `HISTORY` for old revisions, or `GAPS` for free space left by compaction.
+        text: The evidence to show the user, such as "Within 3 min, the number of keys rose from 100 to 900."
         cause: The rule that reports this problem, such as `key_flood`, or "" if the evidence is insufficient.
+        is_probable: Whether `kind` is only likely rather than certain.
     """
 
     kind: str
@@ -115,11 +117,18 @@ def fullest(context: RuleContext) -> tuple[float, str]:
 
 
 def _forecast(report: MemberReport, span_ns: int, *, is_open: bool = False) -> _Forecast | None:
-    """Forecast when the database will be full, based on its growth over the last `span_ns`.
+    """Forecast when the database will be full, based on the recent growth of the space in use.
 
-    Free space within the file counts as available, since new data fills it first. `is_open` means that a space finding
-    is already active, in which case growth of the file size counts too. Return None if growth is not steady, or if the
-    usage or quota is unknown.
+    Free space within the database file counts as available, since new data fills it first.
+
+    Args:
+        report: The member's report.
+        span_ns: The length of the window over which to measure growth.
+        is_open: Whether a space finding is already active. If so, the growth of the file size is used as a fallback
+            when the space in use is not growing steadily.
+
+    Returns:
+        The forecast, or None if growth is not steady, or if the usage or quota is unknown.
     """
     latest = report.measurements[-1]
     growth = steady_growth(report.trend, lambda usage: usage.used_bytes, span_ns)
@@ -155,7 +164,13 @@ def _imminent_forecast(report: MemberReport, *, is_open: bool) -> _Forecast | No
 
 
 def _may_be_undone(report: MemberReport, forecast: _Forecast, span_ns: int) -> bool:
-    """Return whether upcoming compactions might stop the growth before the quota is reached."""
+    """Return whether upcoming compactions might stop the database's growth before the quota is reached.
+
+    Args:
+        report: The member's report.
+        forecast: The forecast that the database will be full soon.
+        span_ns: The length of the window over which the forecast measured growth.
+    """
     first, last, _per_ns = forecast.growth
     content = _late_growth_content(report, forecast.growth)
     is_key_flood = content is not None and content.kind == KEYS and not content.is_probable
@@ -205,7 +220,7 @@ def _late_growth_content(report: MemberReport, growth: SteadyGrowth) -> SpaceUse
 
 
 def _growth_content(first: Usage, last: Usage) -> SpaceUse | None:
-    """Classify the growth between two samples as new keys or history, or return None if unclear.
+    """Classify the database growth between two samples as new keys or old revisions, or return None if unclear.
 
     The result is estimated from the numbers of keys and writes, so it can be wrong if a few values are very large.
     """
@@ -266,9 +281,15 @@ def find_content(report: MemberReport) -> SpaceUse | None:
 
 
 def content_clues(rule: str, content: SpaceUse | None, report: MemberReport) -> tuple[Clue, ...]:
-    """Return evidence of what fills the database, or an empty tuple if `content` is None.
+    """Return a clue that describes what fills the database, or an empty tuple if that is unknown.
 
-    The evidence is tagged with the kind of space usage, so that the user gets matching advice.
+    The clue is tagged with the rule and the kind of space usage, such as `low_space:keys`, so that the user gets
+    matching advice.
+
+    Args:
+        rule: The name of the rule whose finding will include the clue.
+        content: The main consumer of space, or None if unknown.
+        report: The member's report, whose latest metrics are cited as the source.
     """
     if content is None:
         return ()
@@ -331,7 +352,7 @@ def find_space_shortage(context: RuleContext, rule: str) -> Iterator[Finding]:
 
 
 def _is_urgent(context: RuleContext, report: MemberReport) -> bool:
-    """Return whether the database has stayed almost full for long enough to be urgent (`_URGENT_NS`).
+    """Return whether the database uses at least `_URGENT_PERCENT` of its quota, and already did `_URGENT_NS` ago.
 
     Return False during a NOSPACE alarm, because the alarm raises its own alert.
     """

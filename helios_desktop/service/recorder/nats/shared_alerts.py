@@ -159,8 +159,11 @@ def is_finished(entry: SentAlert) -> bool:
 def outdated_entries(own: NotificationLog, shared: NotificationLog) -> NotificationLog:
     """Return resolved copies of the local alerts that have been pruned from the shared log.
 
-    An alert that is missing from `shared` counts as pruned if enough newer alerts there are resolved and fully
-    delivered to reach the retention limit (`KEPT_ENTRIES`).
+    While this recorder is stopped, other recorders can resolve an alert and later prune it from the shared log. This
+    recorder's stale entry could then cause the alert to be sent again.
+
+    An alert that is missing from `shared` counts as pruned if `shared` contains at least `KEPT_ENTRIES` (the retention
+    limit) newer alerts that are resolved and fully delivered.
 
     Args:
         own: The notification log that this recorder has kept from an earlier run.

@@ -28,9 +28,9 @@ from helios_protocol.timestamps import EpochNs
 from helios_system.tasks import Tasks
 
 WARM_S: Final = 15.0
-"""Time for which a cluster must be monitored before all rules can detect an existing fault.
+"""Warm-up time that a recorder needs before all rules can detect a fault that predates its monitoring.
 
-When a cluster is reassigned, the previous recorder therefore keeps monitoring it for this long.
+When a cluster is reassigned, the previous recorder keeps monitoring it while the new recorder warms up.
 """
 LINGER_S: Final = 30.0
 """Time to keep monitoring after the last client disconnects, in case it reconnects."""
@@ -122,9 +122,9 @@ class SharedCluster(ObservedCluster):
     def is_mine(self) -> bool:
         """Whether this recorder is responsible for evaluating the cluster's alerts.
 
-        Responsibility starts when the cluster is assigned to this recorder, and ends once other recorders have taken
-        over. A standby recorder is also responsible, although it sends no alerts. Monitoring the cluster only to serve
-        clients does not count.
+        Several recorders can be responsible at once, but only the lease holder sends the alerts. Responsibility starts
+        when the cluster is assigned to this recorder, and ends once other recorders have taken over. Monitoring the
+        cluster only to serve clients does not count.
         """
         return self._runs("alerts")
 
@@ -194,8 +194,8 @@ class SharedCluster(ObservedCluster):
     def readiness(self) -> ClusterReadiness:
         """Return the standard readiness checks, plus a check that NATS is available.
 
-        The checks are skipped if this recorder is not responsible for the cluster. During initial peer
-        discovery, they always run.
+        The checks run during initial peer discovery, and afterwards only while this recorder is responsible for the
+        cluster. Otherwise, the result contains no checks.
         """
         if not (self.is_mine or self._coordinator.is_starting):
             return _NOT_MINE[self._monitor is not None]

@@ -95,8 +95,9 @@ class RpcTimings:
     def add(self, duration_s: float, now: float) -> None:
         """Record a successful round trip that ended at `now`, in simulated seconds.
 
-        Also record the waiting times of up to two timed-out requests, oldest first, as if they had just been answered.
-        This imitates the Go server, whose requests to an unreachable peer hang until the peer is back.
+        The Go server's requests to an unreachable peer hang until the peer is back. To imitate this, each success also
+        completes up to two timed-out requests, oldest first. Their waiting times are reported only in
+        `RpcRecord.waited_s`, and do not affect the other statistics.
         """
         self.waited.append(duration_s)
         self.waited += (now - self.hung_since.popleft() for _request in range(min(2, len(self.hung_since))))

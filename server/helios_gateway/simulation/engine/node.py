@@ -176,9 +176,10 @@ class SimulatedNode:
                 sender.connection_refused(message)
 
     def _drop_old_applied(self, now: float) -> None:
-        """Trim the applied-index history so that it starts with the value to report at `now`.
+        """Discard past values of the applied index that are too old to be reported.
 
-        To simulate a slow disk, the reported index lags by the injected disk latency.
+        To simulate a slow disk, the node reports an earlier applied index, which lags by the injected disk latency.
+        After this call, the oldest remaining value is the one to report at `now`.
         """
         applied = self._applied
         while len(applied) > 1 and applied[1][0] <= now - self.disk_delay_s:

@@ -375,7 +375,11 @@ class Raft:
         return index > self.commit_index and self.id in self.storage.configurations[-2][1].voters
 
     def _campaign(self, now: float, *, is_transfer: bool) -> None:
-        """Become a candidate in a new term and request votes."""
+        """Become a candidate in a new term and request votes.
+
+        `is_transfer` marks the election as part of a leadership transfer. Other servers then consider the vote request
+        even while they have an active leader.
+        """
         storage = self.storage
         log = storage.log
         storage.term += 1

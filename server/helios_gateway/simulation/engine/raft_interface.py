@@ -155,7 +155,8 @@ class Storage:
     def save_snapshot(self, snapshot: RaftSnapshot, trailing_entries: int) -> None:
         """Save a locally created snapshot and compact the log.
 
-        The last `trailing_entries` before the snapshot are kept, so that a slightly lagging follower needs no snapshot.
+        Of the log entries that the snapshot covers, the newest `trailing_entries` are kept. A slightly lagging follower
+        can then catch up without a snapshot.
         """
         self.snapshot = snapshot
         while len(self.configurations) > 1 and self.configurations[1][0] <= snapshot.index:
@@ -214,7 +215,8 @@ class RaftSettings(Struct, frozen=True):
         election_min_s: The lower bound of the random election timeout.
         election_max_s: The upper bound of the random election timeout.
         snapshot_threshold: The number of applied entries between snapshots. Each server adds up to 40% at random.
-        trailing_entries: The number of log entries retained before a snapshot, for slightly lagging followers.
+        trailing_entries: The number of entries kept in the log although a snapshot covers them, for slightly lagging
+            followers.
         max_append_entries: The maximum number of entries in one AppendEntries request.
         check_quorum: Whether to enable two safeguards that the Go gateway lacks. A leader steps down when it loses its
             quorum, and a server ignores vote requests while it has an active leader.

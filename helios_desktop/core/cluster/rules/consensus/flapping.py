@@ -78,7 +78,7 @@ def _is_partitioned(context: RuleContext, at_ns: int) -> bool:
 
 
 def _has_stopped(context: RuleContext, old: LeadershipSpan, new: LeadershipSpan) -> bool:
-    """Return whether the old leader stopped around the time of the election.
+    """Return whether the `old` leader stopped, restarted or was removed, which explains the election of the `new` one.
 
     A stop shortly after the election also counts, because a leader may transfer leadership just before it exits.
     """
@@ -93,7 +93,10 @@ def _has_stopped(context: RuleContext, old: LeadershipSpan, new: LeadershipSpan)
 
 
 def _lacked_quorum(context: RuleContext, old: LeadershipSpan, new: LeadershipSpan) -> bool:
-    """Return whether the old leader lost its quorum because followers were restarted."""
+    """Return whether restarts cost the `old` leader its quorum, which explains the election of the `new` one.
+
+    Voters that have been unreachable or partitioned since before the election also count as missing from the quorum.
+    """
     restarts = changes(context, "restarted", context.now_ns - (old.until_ns or new.since_ns) + SETTLED_NS)
     restarted = {change.node for change in restarts if change.after_ns < new.since_ns}
     if not restarted:

@@ -38,7 +38,8 @@ def _writes_text(context: RuleContext) -> str:
 def _detail(context: RuleContext) -> str:
     """Describe why the responding members cannot write, as a phrase that completes “node1 has …”.
 
-    The phrase “no leader” is not used if any member claims leadership.
+    If any member claims leadership, the phrase is “no contact with a quorum” or “stopped committing”. Otherwise, it is
+    “no leader” or “no working leader”.
     """
     evidence = context.evidence
     claimants = [node for node, observer in evidence.valid_observers.items() if observer.report.has_role(Role.LEADER)]

@@ -24,10 +24,12 @@ def _find(context: RuleContext) -> Iterator[Finding]:
 def find_regressions(context: RuleContext, last_finding: Callable[[str], FindingSpan | None]) -> Iterator[Finding]:
     """Yield a finding for each member whose commit index has decreased without a restart.
 
+    Only recent statuses are kept, so the index from before the decrease would soon be forgotten. Each finding therefore
+    stores the member's highest commit index in its `value`, and the next evaluation reads it back.
+
     Args:
         context: The rule context.
-        last_finding: Maps a member ID to the record of its previous finding, or None. Only recent statuses are kept, so
-            the member's highest commit index is carried forward in that record's `value`.
+        last_finding: Takes a member ID and returns that member's previous finding, or None.
     """
     for node, observer in context.evidence.valid_observers.items():
         report = observer.report

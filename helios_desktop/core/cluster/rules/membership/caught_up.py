@@ -11,7 +11,10 @@ from helios_desktop.core.model.member_report import Role
 from helios_protocol.timestamps import NS
 
 CAUGHT_UP_NS: Final = 60 * NS
-"""Delay before suggesting a promotion, since many tools promote learners automatically."""
+"""Time for which a member must have been a learner before the rule suggests promoting it.
+
+Many tools promote learners automatically, so an earlier suggestion would often be unnecessary.
+"""
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:

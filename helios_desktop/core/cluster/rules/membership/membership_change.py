@@ -55,7 +55,13 @@ def _find(context: RuleContext) -> Iterator[Finding]:
 
 
 def _changes_text(context: RuleContext, member_changes: Iterable[MemberChange], since_ns: int) -> str:
-    """Describe the most recent changes in chronological order, such as `n1 removed, n4 added as a learner`."""
+    """Describe the most recent changes in chronological order, such as `n1 removed, n4 added as a learner`.
+
+    Args:
+        context: The rule context.
+        member_changes: The additions and removals, in any order.
+        since_ns: The time of the first change. Limits how far back to check whether an added member was a learner.
+    """
     phrases = []
     oldest_first = sorted(member_changes, key=lambda change: change.at_ns)
     for kind, group in groupby(oldest_first, lambda change: change.kind):
@@ -71,10 +77,15 @@ def _changes_text(context: RuleContext, member_changes: Iterable[MemberChange], 
 
 
 def _mark(context: RuleContext, change: MemberChange, number: int) -> Clue:
-    """Create the timeline marker for a membership change.
+    """Create the timeline marker for a membership change, such as `n4 was added`.
 
     A new member's name is only known once it has started. The marker then gets a higher priority, so that it replaces
     the incident's earlier, unnamed marker.
+
+    Args:
+        context: The rule context.
+        change: The addition or removal.
+        number: The change's index among the changes of its kind. Identifies the marker even if the name changes.
     """
     member = context.state.members.get(change.node)
     return Clue(

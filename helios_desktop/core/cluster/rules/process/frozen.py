@@ -27,7 +27,10 @@ def _find(context: RuleContext) -> Iterator[Finding]:
 
 
 def _is_starting(context: RuleContext, node: str) -> bool:
-    """Return whether the member's process had exited, in which case a new one may still be starting up."""
+    """Return whether an unresponsive member might be starting up rather than frozen.
+
+    This is assumed if it has been reported as stopped or in a crash loop since it became unreachable.
+    """
     return any(context.during_loss(node, cause) for cause in ("stopped", "crash_loop"))
 
 

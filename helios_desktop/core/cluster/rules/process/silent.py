@@ -42,7 +42,10 @@ def _find(context: RuleContext) -> Iterator[Finding]:
 
 
 def _responds(context: RuleContext, node: str) -> bool:
-    """Return whether the member is back or its server responds in some way, even if only to reject the login."""
+    """Return whether a silent member shows signs of life again, so that its fault can end.
+
+    Either the member has recovered, or its server responds in some way, even if only to reject the login.
+    """
     if has_recovered(context, node):
         return True
     observer = context.evidence.observers.get(node)
