@@ -19,11 +19,11 @@ from helios_desktop.core.cluster.health.monitor_stalls import fresh_since_ns, st
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, ObserverState
 from helios_desktop.core.config.settings import AlertKind
-from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event import Event, cause_text
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.incident import STABLE_NS, WITHDRAWAL, Certainty, Incident
-from helios_desktop.core.model.observation import RECEIVING
+from helios_desktop.core.model.observation import RECEIVING, Phase
 from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
@@ -241,7 +241,7 @@ def _lost_observers(
         last_ns = max(
             (observer.traffic.last_ns for observer in missing if observer.traffic.last_ns is not None), default=None
         )
-        caveat = tunnel_warning(missing) or stall_warning(state)
+        caveat = _explain_missing_data(missing, state)
         text = f"No data from any {missing[0].server}: the state of the cluster is unknown. {caveat}"
         # Critical, because this is indistinguishable from all members losing power.
         yield _observer_lost("", text.rstrip(), Severity.CRITICAL, last_ns)
@@ -257,11 +257,19 @@ def _lost_observers(
             continue  # the incident explains it
 
         name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
-        caveat = tunnel_warning([observer]) or stall_warning(state)
+        caveat = _explain_missing_data([observer], state)
         text = f"No status from {observer.server} {name}. {caveat}"
         is_connected = observer.connection.phase in RECEIVING
         since_ns = observer.freshness.last_status_ns if is_connected else observer.traffic.last_ns
         yield _observer_lost(observer.name, text.rstrip(), Severity.WARNING, since_ns)
+
+
+def _explain_missing_data(missing: list[ObserverState], state: ClusterState) -> str:
+    """Return a sentence with the known or likely reason why these servers send no data, or "" if there is none."""
+    if all(observer.connection.phase is Phase.REJECTED for observer in missing):
+        causes = sorted({cause_text(observer.connection.cause) for observer in missing})
+        return f"The monitor cannot connect: {', '.join(causes)}."
+    return tunnel_warning(missing) or stall_warning(state)
 
 
 def _observer_lost(name: str, text: str, severity: Severity, since_ns: int | None) -> Condition:

@@ -44,6 +44,11 @@ _CAUSE_TEXTS: Final = {
 }
 
 
+def cause_text(cause: Cause) -> str:
+    """Format the cause of a connection change as a phrase, such as `connection refused`."""
+    return _CAUSE_TEXTS.get(cause, cause.value.replace("_", " "))
+
+
 class ConnectionEvent(Struct, frozen=True, gc=False):
     """Body of `connection` and `connection_*` events, emitted when the monitor's connection changes phase.
 
@@ -74,7 +79,7 @@ class ConnectionEvent(Struct, frozen=True, gc=False):
 
         An error message follows the cause in parentheses, or replaces the cause if the message already mentions it.
         """
-        cause = "" if self.cause is Cause.ASKED else _CAUSE_TEXTS.get(self.cause, self.cause.value.replace("_", " "))
+        cause = "" if self.cause is Cause.ASKED else cause_text(self.cause)
         if not self.detail:
             return cause
         # The OS error message often includes the cause already.

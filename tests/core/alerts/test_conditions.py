@@ -18,6 +18,7 @@ from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import ClusterHealth, Health, Writes
 from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.times import TimeBounds
 from tests.support.examples import examples
 from tests.support.incidents import incident_of
@@ -60,6 +61,23 @@ def test_short_problem_of_the_monitor_is_no_alert() -> None:
     sequence = ConditionSequence()
     assert sequence.go(10, "not_recording") == sequence.go(1) == []
     assert [alert.kind for alert in sequence.go(11, "not_recording")] == ["not_recording"]
+
+
+@pytest.mark.parametrize(
+    ("cause", "reason"),
+    [(Cause.UNSUPPORTED, "not supported by this installation"), (Cause.BAD_CREDENTIALS, "no valid login")],
+)
+def test_no_data_alert_explains_rejected_connection(cause: Cause, reason: str) -> None:
+    nodes = ("node1", "node2", "node3")
+    cluster = ClusterWithAlerts()
+    cluster.wait(10)
+
+    for node in nodes:
+        cluster.driver.phase(node, Phase.REJECTED, cause)
+    cluster.wait(20, but=nodes)
+
+    (alert,) = cluster.changed
+    assert alert.text.endswith(f"The monitor cannot connect: {reason}.")
 
 
 def test_quick_node_recovery_raises_no_alert() -> None:
