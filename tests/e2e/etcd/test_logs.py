@@ -1,5 +1,7 @@
 """Ground truth derived from real member logs during faults. See `fixtures/captured_logs`."""
 
+from itertools import pairwise
+
 import pytest
 
 from tests.support.etcd.logs import leaderships, parse_logs, was_right
@@ -40,6 +42,20 @@ def test_frozen_leader_is_replaced_in_the_next_term() -> None:
     assert was_right(TRUTHS, "reachability n3", "unreachable", frozen.end_s, frozen.end_s)
     assert not was_right(TRUTHS, "leader", "n3", following.start_s, following.start_s)
     assert was_right(TRUTHS, "reachability n3", "reachable", following.start_s, following.start_s + 1)
+
+
+def test_starting_member_is_reachable_once_it_follows_the_leader() -> None:
+    before, joined = next((old, new) for old, new in pairwise(TRUTHS) if new.term > 2 and "n2" in new.starting)
+
+    assert "n2" not in joined.serving
+    assert not before.is_right("reachability n2", "reachable")
+    assert joined.is_right("reachability n2", "reachable")
+
+
+def test_frozen_member_is_not_reachable() -> None:
+    frozen = next(truth for truth in TRUTHS if truth.leader == "n3" and "n3" not in truth.serving)
+
+    assert not frozen.is_right("reachability n3", "reachable")
 
 
 def test_leader_without_quorum_is_no_leader() -> None:

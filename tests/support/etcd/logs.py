@@ -26,6 +26,7 @@ class LoggedTruth:
         leader: Name of this term's leader, as long as a running member follows it. A killed leader therefore counts
             until the others notice.
         serving: Names of the members that are running and serving clients.
+        starting: Members that follow the leader, but do not serve clients yet. Their peers already report them.
         followers: Serving members that follow the leader, including the leader itself.
         voters: Names of the voting members in the leader's configuration.
         ids: IDs of all members that have started. Until a new member serves clients, its peers know it only by ID.
@@ -35,6 +36,7 @@ class LoggedTruth:
     term: int
     leader: str | None
     serving: frozenset[str]
+    starting: frozenset[str]
     followers: frozenset[str]
     voters: frozenset[str]
     ids: frozenset[str]
@@ -64,7 +66,7 @@ class LoggedTruth:
                 return answer == self.term
             case "tolerance":
                 return answer == max(0, len(self.voters & self.participants) - len(self.voters) // 2 - 1)
-            case "reachability" if member in self.ids and answer == "reachable":
+            case "reachability" if member in self.ids | self.starting and answer == "reachable":
                 return True
             case "reachability":
                 is_lost = "partitioned" if member in self.serving else "unreachable"
@@ -118,6 +120,7 @@ class _Parser:
         self._term = 0
         self._leader: str | None = None
         self._serving: set[str] = set()
+        self._frozen: set[str] = set()
         # Keyed by member name: its own ID, its leader's ID, and the voter IDs.
         self._ids: dict[str, str] = {}
         self._followed: dict[str, str] = {}
@@ -127,22 +130,27 @@ class _Parser:
         self._apply_process(name, entry)
         self._apply_raft(name, entry["msg"])
         leader_id = self._ids.get(self._leader or "")
-        followers = frozenset(
-            member for member in self._serving if leader_id and self._followed.get(member) == leader_id
-        )
+        following = frozenset(member for member, followed in self._followed.items() if followed == leader_id)
+        serving = frozenset(self._serving)
+        starting = following - serving - self._frozen
+        followers = following & serving
         voter_ids = self._voters.get(self._leader or name, set())
         names = {member_id: member for member, member_id in self._ids.items()}
         voters = frozenset(names.get(member_id, member_id) for member_id in voter_ids)
         leader = self._leader if followers else None
-        return LoggedTruth(at_s, self._term, leader, frozenset(self._serving), followers, voters, frozenset(names))
+        return LoggedTruth(at_s, self._term, leader, serving, starting, followers, voters, frozenset(names))
 
     def _apply_process(self, name: str, entry: Mapping[str, Any]) -> None:
         is_signal = "signal" in entry
         if entry["msg"] == "ready to serve client requests" or entry.get("signal") == "SIGCONT":
             self._serving.add(name)
+            self._frozen.discard(name)
         elif is_signal or entry.get("level") in {"fatal", "panic"} or entry["msg"] == "server error":
             self._serving.discard(name)
-            if entry.get("signal") != "SIGSTOP":
+            if entry.get("signal") == "SIGSTOP":
+                self._frozen.add(name)
+            else:
+                self._frozen.discard(name)
                 self._followed.pop(name, None)
 
     def _apply_raft(self, name: str, message: str) -> None:
