@@ -158,7 +158,7 @@ class NavigationState:
         return replace(self, row=row, origin=origin)
 
     def with_highlight(self, row: Row | None) -> Self:
-        """Select the timeline row that corresponds to a click on a graph.
+        """Return a copy with `row` selected in the timeline, after a click on a graph.
 
         If `row` is None, the current row is deselected, unless the side panel is showing the event details page.
         """

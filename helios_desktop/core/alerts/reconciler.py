@@ -128,7 +128,7 @@ class Reconciler:
 
     def __init__(self) -> None:
         self._numbers: dict[str, int] = {}
-        """The sequence number of the local alert for each unresolved log entry, keyed by entry ID."""
+        """Maps the ID of each unresolved notification log entry to the number of its alert in this process."""
         self._entered: dict[AlertKey, Alert] = {}
         """Snapshot of each active alert from the last check in which its log entry was unresolved.
 

@@ -67,7 +67,7 @@ from helios_protocol.message_types import CHANGE_BODIES
 from helios_protocol.messages import MAX_MEMBERS, DecodedFrame, Malformed, PeerChange, ServerError
 
 MAX_OBSERVERS: Final = MAX_MEMBERS + 32
-"""Number of tracked servers at which those with closed connections, such as removed members, start to be evicted."""
+"""Soft limit on tracked servers (observers). At the limit, closed ones, such as removed members, are evicted."""
 _MAX_ERROR_LENGTH: Final = 1_000
 _REJECTED_WHILE_LIVE: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.REST_REFUSED})
 

@@ -37,7 +37,7 @@ COLUMNS: Final = 600
 MAX_LANES: Final = 20
 GRAPH_WIDTH: Final = 1_000
 GRAPH_HEIGHT: Final = 100
-"""Height of the SVG path coordinate system, which is stretched to fill the graph."""
+"""Size of the SVG path coordinate system, which is stretched to fill the graph."""
 MAX_CURVES: Final = 60
 _MAX_GAP_S: Final = 9 * STATUS_PERIOD_S
 """Maximum time between two samples that are joined by a line. A longer interval is drawn as a gap."""

@@ -33,6 +33,7 @@ from helios_protocol.timestamps import EpochNs
 
 MAX_INCIDENT_EVENTS: Final = 10_000
 _SESSIONS_SHARE: Final = 0.2
+"""Fraction of the progress bar allotted to reading the recording sessions."""
 _SAMPLES_SHARE: Final = 0.7
 """Fraction of the progress bar allotted to reading graph samples."""
 

@@ -452,8 +452,8 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     def weight(self) -> tuple[bool, Severity, bool, int]:
         """Sort key for finding the most important fault with `max`.
 
-        Ongoing faults above NOTICE rank highest. Ties are broken by severity, then by whether the damage is permanent
-        (`EndReason.EXPIRED`), and finally by duration. Of two ongoing faults, the older counts as longer.
+        Ongoing faults above NOTICE rank highest. Ties go to the more severe fault, then to one that caused permanent
+        damage, and finally to the longer one. Of two ongoing faults, the older counts as longer.
         """
         is_pressing = self.until_ns is None and self.severity > Severity.NOTICE
         return is_pressing, self.severity, self.ending is EndReason.EXPIRED, (self.until_ns or 0) - self.since_ns

@@ -306,12 +306,14 @@ class MemberFacts:
 
     @property
     def responds_to_reporter(self) -> bool:
-        """Whether the member has recently responded to the peer that reports on it (normally the leader).
+        """Whether the member appears to be working, according to the peer that reports on it (normally the leader).
 
-        If the monitor has lost contact with the member, responses from before that loss are ignored.
+        True only if both conditions hold:
 
-        A response alone is not enough. A member behind a gateway must not appear leaderless. A member without a gateway
-        must not appear to have just stopped or to be crash-looping.
+        - The member responded to that peer recently. If the monitor has lost contact with the member, responses from
+          before that loss are ignored.
+        - Nothing contradicts the response. A member behind a gateway does not appear leaderless, and a member without
+          a gateway does not appear to have just stopped or to be crash-looping.
         """
         evidence = self.evidence
         if self.contact is None:

@@ -1,4 +1,7 @@
-"""Detect inconsistent data from mismatched hashes, different revisions at the same applied index, or an alarm."""
+"""Detect data that differs between members.
+
+The evidence is mismatched hashes, different revisions at the same applied index, or etcd's CORRUPT alarm.
+"""
 
 from collections import Counter
 from collections.abc import Iterator

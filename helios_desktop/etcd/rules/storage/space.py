@@ -367,8 +367,8 @@ def _is_urgent(context: RuleContext, report: MemberReport) -> bool:
 
 
 def remedies(*last: Step) -> dict[str, Variant]:
-    """Return the advice for freeing space, keyed by the kind of space usage.
+    """Return the rule variants with advice for freeing space, keyed by what fills the database, such as "history".
 
-    The steps in `last` are appended to each list of advice.
+    The steps in `last` are appended to each variant's advice.
     """
     return {kind: Variant(advice=(*steps, *last)) for kind, steps in REMEDIES.items()}

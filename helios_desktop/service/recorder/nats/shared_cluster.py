@@ -251,7 +251,10 @@ class SharedCluster(ObservedCluster):
         return await self._coordinator.recordings.find(self.key, self.journal, since_ns, until_ns, target)
 
     async def store_recording(self) -> None:
-        """Flush the journal, and merge its current and previous hour into NATS. A failed upload is only logged."""
+        """Flush the journal, and upload the data of the current and the previous hour to NATS.
+
+        NATS stores one shared recording per hour, into which the data is merged. A failed upload is only logged.
+        """
         await self._flush_recording()
         hour = time.time_ns() // HOUR_NS
         for recent in (hour, hour - 1):
