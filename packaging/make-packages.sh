@@ -65,7 +65,7 @@ quietly env PYTHONPATH=packaging python -m helios_packaging "$work/files" "$VERS
 
 step "Standalone bundle"
 quietly pyinstaller --noconfirm --distpath "$work" --workpath "$work/pyinstaller" packaging/helios-desktop.spec
-cp LICENSE "$work/files/LICENCES.txt" "$FOLDER"
+cp LICENSE CHANGELOG.md "$work/files/LICENCES.txt" "$FOLDER"
 archive helios-desktop "$work"
 
 # The host's Python requires the host's glibc, and servers often have an older one. conda-forge's only needs 2.17.
@@ -87,7 +87,7 @@ if command -v micromamba >/dev/null; then
     # Otherwise PyInstaller would bundle the host's C++ runtime.
     quietly env LD_LIBRARY_PATH="$PWD/$cli/python/lib" "$cli/python/bin/python" -m PyInstaller --noconfirm --distpath "$cli" \
         --workpath "$cli/pyinstaller" packaging/helios-desktop.spec
-    cp LICENSE "$work/files/LICENCES.txt" "$cli/helios-desktop"
+    cp LICENSE CHANGELOG.md "$work/files/LICENCES.txt" "$cli/helios-desktop"
     archive helios-desktop-cli "$cli"
 else
     echo "No archive for servers with an older glibc: micromamba is missing, which provides a Python for them" >&2

@@ -119,6 +119,7 @@ Section Files
     File /r "${WORK}/helios-desktop/*"
     SetOutPath "$INSTDIR"
     File /oname=LICENSE.txt "../../LICENSE"
+    File "../../CHANGELOG.md"
     File "${WORK}/files/LICENCES.txt"
     WriteUninstaller "$INSTDIR\uninstall.exe"
 SectionEnd
@@ -155,6 +156,7 @@ Section Uninstall
     !insertmacro RemovePrograms
     RMDir "${BIN}"
     Delete "$INSTDIR\LICENSE.txt"
+    Delete "$INSTDIR\CHANGELOG.md"
     Delete "$INSTDIR\LICENCES.txt"
     Delete "$INSTDIR\uninstall.exe"
     RMDir "$INSTDIR"
