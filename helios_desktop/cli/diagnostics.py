@@ -131,10 +131,15 @@ def _check_settings(file: SettingsFile, saved_clusters: SavedClusters) -> StepCo
             "See Settings… in the desktop app for details.",
         )
     try:
-        count = len(saved_clusters.list())
+        clusters = saved_clusters.list()
     except SavedClusterError:
         return _failed(
             f"Cannot read {saved_clusters.path.name}, so there are no saved clusters.",
             "The desktop app shows the error and its line.",
         )
-    return ok(f"Settings OK, {plural(count, 'saved cluster')}.")
+    if unsupported_count := sum(cluster.is_unsupported for cluster in clusters):
+        return note(
+            f"This installation cannot connect to {plural(unsupported_count, 'saved cluster')}.",
+            "For the reason, run “helios-desktop check NAME” on your etcd clusters.",
+        )
+    return ok(f"Settings OK, {plural(len(clusters), 'saved cluster')}.")

@@ -107,7 +107,7 @@ class ResolvedSource:
         `--since` and `--until` require a recording. `--for` requires a live cluster.
         """
         if self.recording is None and not bounds.is_open:
-            raise click.UsageError("--since and --until work only with recorded data; for a live cluster use --for.")
+            raise click.UsageError("--since and --until work only with recorded data; omit them for a live cluster.")
         if self.recording is not None and for_s is not None:
             raise click.UsageError("--for works only with a live cluster; for a recording use --since and --until.")
 

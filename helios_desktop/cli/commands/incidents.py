@@ -64,7 +64,7 @@ async def command(
     """List incidents from a cluster or a recording.
 
     Prints one line per incident, plus a line starting with "then" for each subsequent fault in that incident.
-    For a cluster, prints the recorded history and exits. Use --follow to stream new incidents instead;
+    For a cluster, prints the locally recorded history and exits. Use --follow to stream new incidents instead;
     --for and --demo imply --follow.
     """
     if not follows:

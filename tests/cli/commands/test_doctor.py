@@ -11,7 +11,7 @@ import pytest
 from helios_desktop.cli.commands.doctor import doctor, send_test_alert
 from helios_desktop.cli.diagnostics import DiagnosticStep
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
-from helios_desktop.core.config.saved_clusters import SavedClusters
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.settings_file import SettingsFile
 
 
@@ -29,6 +29,19 @@ def test_doctor_prints_a_line_per_step_and_hints_below(settings: SettingsFile, t
     assert "  Helios Desktop " in lines[0]
     assert lines[-2].startswith("! Settings ")
     assert lines[-1].strip().startswith("See Settings…")
+
+
+def test_unsupported_saved_cluster_is_noted(settings: SettingsFile, tmp_path: Path) -> None:
+    out = io.StringIO()
+    saved_clusters = SavedClusters(tmp_path)
+    saved_clusters.save(SavedCluster(id="old", name="old", addresses=("ssh://cp1",)))
+    saved_clusters.save(SavedCluster(id="prod", name="prod", addresses=("localhost:8080",)))
+
+    doctor(settings, saved_clusters, as_json=True, out=out)
+
+    record = json.loads(out.getvalue().splitlines()[-1])
+    assert record["outcome"] == "note"
+    assert record["text"] == "This installation cannot connect to 1 saved cluster."
 
 
 def test_failed_step_exit_code_and_json(settings: SettingsFile, tmp_path: Path) -> None:
