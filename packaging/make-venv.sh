@@ -53,7 +53,11 @@ part=$venv/$purpose$qt.lock
 if [ ! -f "$part" ]; then
     printf '%s' "Installing the packages for make $purpose${qt:+, with Qt,} into $venv. The first run can take two minutes "
     [ -n "$qt" ] && filter=/dev/null || filter=packaging/without-qt.sed
-    compile=--compile
+    # Most modules are never imported, so compiling on first import is faster. A service may lack write access for that.
+    case $purpose in
+    check | server) compile=--compile ;;
+    *) compile=--no-compile ;;
+    esac
     case $purpose in
     check) cat "$lock" ;;
     test) cat packaging/test.lock ;;
@@ -61,7 +65,6 @@ if [ ! -f "$part" ]; then
     demo | cluster)
         [ "$purpose" = demo ] || sed -n '/^pysyncobj==/,/[^\\]$/p' "$lock"
         sed -f $filter -e '/^nats-py==/,/[^\\]$/d' -e '/^uvloop==/,/[^\\]$/d' packaging/app.lock
-        compile=--no-compile # compiling modules lazily on import makes the first start faster
         ;;
     esac >"$part.new"
     # Print a progress dot every two seconds. Background jobs ignore Ctrl-C, so stop when this script exits.
