@@ -25,7 +25,7 @@ server: ## install both programs without Qt, for a headless server
 	@packaging/make-venv.sh server $(VENV)
 	@echo "helios-desktop and helios-gateway are in $(abspath $(BIN))"
 
-test: ## run the quick tests, in one to four minutes; ARGS are passed to pytest
+test: ## run the quick tests, in about four minutes on two cores; ARGS are passed to pytest
 	@packaging/make-venv.sh test $(VENV)
 	$(BIN)/pytest $(ARGS)
 
