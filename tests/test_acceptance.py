@@ -9,6 +9,7 @@ Read these first. They drive the real window with mouse and keyboard, and talk t
 import csv
 import errno
 import json
+import re
 import socket
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -111,7 +112,8 @@ async def test_demo_failover(window: MainWindow, manager: ClusterManager) -> Non
     old_leader = window.view.health.leader
     click(panels.demo.leader)
     await until(lambda: headline(window) == f"{old_leader} is down")
-    await until(lambda: f"{old_leader}, the leader, is down" in timeline_text(window))
+    # Each node has its own socket, so on a busy machine the election can be received before the failure.
+    await until(lambda: re.search(f"{old_leader}(, the leader,)? is down", timeline_text(window)))
     await until(lambda: f"{window.view.health.leader} became leader" in timeline_text(window))
 
 
