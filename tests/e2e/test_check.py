@@ -49,5 +49,5 @@ def test_ctrl_c_stops_a_check_and_the_gateway_survives(shell: Shell, go_gateway:
             pass
         process.send_signal(signal.SIGINT)
         _rest, errors = process.communicate(timeout=60)
-    assert process.returncode == 130
+    assert process.returncode == -signal.SIGINT
     assert errors == ""

@@ -13,7 +13,7 @@ from tests.support.systems import posix_processes
 STUCK = """
 import asyncio, sys, threading
 from helios_desktop.cli.commands import info
-from helios_desktop.cli import main
+from helios_desktop.__main__ import main
 from helios_desktop.core.system import process
 from helios_desktop.cli.output import run_job
 
@@ -29,13 +29,14 @@ async def in_thread(*_arguments, **_streams):
 
 process.EXIT_DEADLINE_S = 0.1
 info.info = globals()[sys.argv[1]]
-sys.exit(main.main(["info", "a.helios"]))
+sys.argv[1:] = ["info", "a.helios"]
+sys.exit(main())
 """
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("where", ["in_job", "in_thread"])
-@pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
+@pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, -signal.SIGINT), (signal.SIGTERM, 143)])
 def test_one_signal_ends_a_command_that_never_checks_for_it(where: str, number: int, code: int, tmp_path: Path) -> None:
     with subprocess.Popen(
         [sys.executable, "-c", STUCK, where],

@@ -58,7 +58,7 @@ def test_ctrl_c_stops_tail_with_a_summary(shell: Shell) -> None:
             silent.discard(record["reported_by"] if record["type"] == "status" else "")
         process.send_signal(signal.SIGINT)
         rest, errors = process.stdout.read(), process.stderr.read()  # `communicate` would skip what is buffered
-    assert process.returncode == 130
+    assert process.returncode == -signal.SIGINT
     assert "is leader in term" in errors
     assert len(errors.splitlines()) == 4  # and a line on the data quality of each node
     assert all(json.loads(line) for line in rest.splitlines())
@@ -101,7 +101,7 @@ def test_ctrl_c_saves_what_an_export_has_recorded(shell: Shell, tmp_path: Path, 
         assert "connected" in process.stderr.readline()
         process.send_signal(signal.SIGINT)
         _, errors = process.communicate(timeout=60)
-    assert process.returncode == 130, errors
+    assert process.returncode == -signal.SIGINT, errors
     head = json.loads(path.read_text().splitlines()[0])
     assert head["complete"] is False
     assert head["events"] >= 1

@@ -191,7 +191,7 @@ def test_demo_in_terminal_runs_until_ctrl_c(tmp_path: Path) -> None:
         finally:
             process.send_signal(signal.SIGINT)
 
-    assert process.returncode == 130
+    assert process.returncode == -signal.SIGINT
 
 
 @pytest.mark.slow

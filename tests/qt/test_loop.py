@@ -174,7 +174,7 @@ def test_signal_ends_the_process_although_the_cleanup_hangs() -> None:
             finally:
                 await asyncio.Event().wait()
     """)
-    assert process.returncode == 130
+    assert process.returncode == -signal.SIGINT
     assert process.stderr == ""
 
 

@@ -115,11 +115,15 @@ Shutdown could otherwise hang, because threads cannot be killed and writing to a
 
 
 def exit_now(code: int) -> None:
-    """Exit immediately with status `code`, skipping cleanup."""
+    """Exit immediately with status `code`, skipping cleanup. On POSIX, status 130 becomes death by SIGINT."""
     if sys.platform == "win32":
         # WORKAROUND(PySide6 6.12): `os._exit` would unload Qt, which can hang. Remove this when unloading is safe.
         kernel = ctypes.windll.kernel32
         kernel.TerminateProcess(ctypes.c_void_p(kernel.GetCurrentProcess()), code)
+    elif code == 128 + signal.SIGINT:
+        # A shell abandons its script only if the command died of the signal. `signal.signal` needs the main thread.
+        ctypes.CDLL(None).signal(signal.SIGINT, ctypes.c_void_p(signal.SIG_DFL))
+        signal.raise_signal(signal.SIGINT)
     os._exit(code)
 
 
