@@ -178,7 +178,6 @@ async def resolve_cluster(
         credentials,
         environment=saved.environment,
         colour=saved.colour,
-        topics=saved.topics,
         opaque_token_life_s=saved.opaque_token_life_s,
         login_path=saved.login_path,
         saved_id=saved.id,

@@ -95,7 +95,7 @@ class SavedCluster(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fiel
         insecure_skip_tls_verify: Whether any certificate is accepted.
         metrics_port: The etcd metrics port, or 0 to try the usual ports.
         allows_plain_text: Whether secrets may be sent over http to another machine.
-        topics: The topics to subscribe to.
+        topics: The window's subscription toggles. Everything else subscribes to all topics.
         opaque_token_life_s: The assumed lifetime of tokens that carry no expiry time.
         login_path: The URL path of the last successful login, which is tried first. Updated automatically.
     """

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Final, NoReturn
@@ -14,7 +15,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.retention import RetentionLimits
-from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor
+from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor, OpenCluster
 from helios_desktop.core.monitor.journal_lookup import apply_retention
 from helios_desktop.core.monitor.journaling import watch
 from helios_desktop.core.monitor.login_path import remember_login_path
@@ -65,6 +66,13 @@ class ClusterManager:
         self.mutes = Mutes(journals, now_ns)
         self._limits = limits
         self.scratch = scratch
+
+    async def open(self, config: ClusterConfig) -> OpenCluster:
+        """Start monitoring a cluster with its saved subscription toggles. See `Fleet.open`."""
+        with suppress(SavedClusterError):
+            if (saved := self.saved_clusters.by_id(config.saved_id)) is not None:
+                config = replace(config, topics=saved.topics)
+        return await self.fleet.open(config)
 
     async def apply_retention(self) -> NoReturn:
         """Periodically delete expired data from the journals of closed clusters, until cancelled.

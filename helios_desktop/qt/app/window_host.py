@@ -98,11 +98,9 @@ class WindowHost:
 
     async def connect(self, config: ClusterConfig) -> None:
         """Open a cluster and show it. Connection failures are shown in the GUI rather than raised."""
-        fleet = self._manager.fleet
-
         if config.begins_history and (replaced := self._navigator.cluster) is not None:
-            await fleet.close(replaced)  # otherwise its journal would keep recording the new cluster
-        await self._show(fleet.open(config))
+            await self._manager.fleet.close(replaced)  # otherwise its journal would keep recording the new cluster
+        await self._show(self._manager.open(config))
 
     async def reconfigure(self, cluster: OpenCluster, config: ClusterConfig) -> None:
         """Apply new settings to an open cluster, preserving its history."""

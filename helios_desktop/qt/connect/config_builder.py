@@ -134,6 +134,7 @@ def cluster_in_use(saved_cluster: SavedCluster, config: ClusterConfig) -> SavedC
         name=saved_cluster.name,
         environment=saved_cluster.environment,
         colour=saved_cluster.colour,
+        topics=saved_cluster.topics,
         username=connection.username or saved_cluster.username,
         login_path=saved_cluster.login_path,
     )

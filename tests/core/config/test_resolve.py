@@ -81,7 +81,7 @@ async def test_saved_cluster_provides_settings_and_password(user: User) -> None:
     config = await user.find("Production")
     assert config.name == "Production"
     assert config.environment == "PROD"
-    assert config.topics == frozenset({Topic.STATUS})
+    assert config.topics == frozenset(Topic)  # the saved toggles apply only to the window
     assert config.address.host_and_port == "raft.example.com:8443"
     assert config.opaque_token_life_s == 60.0
     assert config.credentials.username == "ops"

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.monitor.fleet import OpenCluster
@@ -13,6 +14,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.demo.embedded_gateway import EmbeddedGateway, embedded_gateway
+from helios_protocol.topics import Topic
 from tests.support.qt.app import make_cluster_manager
 from tests.support.waiting import until
 
@@ -49,3 +51,14 @@ async def test_lost_gateway_affects_only_its_own_cluster(tmp_path: Path) -> None
     for journal in journals:
         with JournalReader(journal) as reader:
             assert [run.ended_ns is not None for run in reader.runs()] == [True]
+
+
+async def test_open_applies_saved_toggles(tmp_path: Path) -> None:
+    manager = make_cluster_manager(tmp_path)
+    topics = frozenset({Topic.LATENCY})
+    manager.saved_clusters.save(SavedCluster(id="prod", name="prod", addresses=("127.0.0.1:9",), topics=topics))
+
+    cluster = await manager.open(ClusterConfig("prod", (parse_address("127.0.0.1:9"),), Credentials(), saved_id="prod"))
+    await manager.fleet.end()
+
+    assert cluster.shown_config.topics == topics
