@@ -475,7 +475,7 @@ class NodeState(Struct, frozen=True, gc=False):
         lag: The replication lag in committed entries, based on the leader's match index or the member's own status.
         lag_ns: The arrival time of the newest report used to compute `lag`.
         latency: AppendEntries round-trip times from the leader to the member, or None for the leader.
-        latency_ns: The time at which `latency` was reported.
+        latency_ns: The time at which `latency` was last seen to change, or None. A leader repeats a dead peer's values.
         uptime_ns: The uptime of the running process, as last reported.
         history: Earlier starts, stops, crashes and elections, if reported.
         snapshot: The last snapshot that the member reported.

@@ -194,7 +194,8 @@ def _lost_card(member: MemberHealth, state: ClusterState, health: ClusterHealth,
 def _card(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> Card:
     """Build the card for a member that is still participating in the cluster or whose state is unknown."""
     node = state.nodes[member.id]
-    is_past = member.is_unknown
+    context = NodeContext(node.id, state, health, now_ns)
+    is_past = member.is_unknown and not context.claims_leadership
     is_old = (is_past or node.is_stale) and off_since_ns(state, Topic.STATUS) is None
 
     if is_past:
@@ -202,7 +203,7 @@ def _card(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
         symbol = _PAST_SYMBOLS.get(role, "question")
     else:
         role = member.role
-        title = state.role_word(member)
+        title = context.role_text
         symbol = ROLE_SYMBOLS[role]
 
     if is_old and node.reported_ns is not None:
@@ -216,7 +217,7 @@ def _card(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
     card = Card(node.id, symbol, title, note, is_past=is_past, role=role)
     if node.lag is None and node.id not in observers_by_node(state.observers.values()):
         return card._replace(cause_parts=_parts("Not monitored", node.address))
-    return card._replace(values=tuple(_values(NodeContext(node.id, state, health, now_ns))))
+    return card._replace(values=tuple(_values(context)))
 
 
 def _values(context: NodeContext) -> Iterator[CardValue]:

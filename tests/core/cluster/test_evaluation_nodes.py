@@ -39,7 +39,6 @@ def test_node_latency_is_measured_by_the_leader() -> None:
     node_latency = evaluated_state(driver).nodes["node2"].latency
     assert node_latency is not None
     assert node_latency.p50_value_ms == 1.5
-    assert evaluated_state(driver).nodes["node2"].latency_ns == driver.now_ns
     assert evaluated_state(driver).nodes["node1"].latency is None
     driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Leader", "term": 2})
     assert evaluated_state(driver).nodes["node3"].latency is None

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.joining import is_waiting_to_join
 from helios_desktop.core.cluster.state import ClusterState, DataLoss, DirtyLevel, ObserverState, WriteHistory
-from helios_desktop.core.model.member_report import MemberStatus, Role, Sourced
+from helios_desktop.core.model.member_report import MemberReport, MemberStatus, Role, Sourced
 from helios_protocol.timestamps import NS
 
 DATA_LOSS_NS: Final = 600 * NS
@@ -20,6 +20,8 @@ DATA_LOSS_NS: Final = 600 * NS
 
 A timeout is needed because servers never report anything that would mark a data loss as resolved.
 """
+_FIRST_INDEX: Final = 1
+"""Progress that clears the suspicion about an empty log, which the node may still have been loading."""
 
 
 def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: ObserverState) -> bool:
@@ -82,12 +84,14 @@ def suspect_data_loss(state: ClusterState, before: ObserverState, after: Observe
     old = before.report.status
     new = after.report.status
     highest = state.writes.highest
-    if new is None or any(loss.value.node in ("", after.node) for loss in state.data_losses):
+    suspects = {loss.value.node for loss in state.data_losses}
+    if new is None or "" in suspects:
         return state
 
     status = new.value
     counter = "commit index" if status.revision is None else "revision"
-    if old is not None and _has_term_fallen(before, after):
+    is_wiped = _is_wiped(before, after)
+    if old is not None and after.node not in suspects and _has_term_fallen(before, after):
         is_cluster = has_cluster_term_fallen(state, before, after)
         old_progress = old.value.progress or 0
         if is_cluster and highest is not None:
@@ -101,25 +105,47 @@ def suspect_data_loss(state: ClusterState, before: ObserverState, after: Observe
         if is_cluster:
             loss = DataLoss("", detail, old.value.term, old_progress)
         else:
-            loss = DataLoss(after.node or "", detail, old.value.term, None)
-    elif highest is not None and _lacks_writes(status, highest, state):
+            loss = DataLoss(after.node or "", detail, old.value.term, _FIRST_INDEX if is_wiped else None)
+    elif highest is not None and _lacks_writes(status, after.report, highest, state):
         loss = DataLoss(
             "", f"the {counter} fell from {highest.value} to {_stored_progress(status)}", None, highest.value
         )
+    elif old is not None and after.node not in suspects and is_wiped:
+        detail = f"its log is empty, but had reached index {_stored_progress(old.value)}"
+        loss = DataLoss(after.node or "", detail, None, _FIRST_INDEX)
     else:
         return state
 
     return replace(state, data_losses=(*state.data_losses, Sourced(loss, new.observation)), outdated=DirtyLevel.VERDICT)
 
 
-def _lacks_writes(status: MemberStatus, highest: Sourced[int], state: ClusterState) -> bool:
+def _is_wiped(before: ObserverState, after: ObserverState) -> bool:
+    """Return whether a node that had entries has restarted with an empty log."""
+    old = before.report.status
+    restart = after.report.restart
+    if old is None or before.node != after.node or not _stored_progress(old.value):
+        return False
+    has_restarted = before.report.stopped is not None or (restart is not None and restart.at_ns > old.at_ns)
+    return has_restarted and _has_empty_log(after.report)
+
+
+def _has_empty_log(report: MemberReport) -> bool:
+    # The commit index alone proves nothing, since it is not persisted. A snapshot also empties a Go node's log.
+    has_snapshot = report.snapshot is not None and bool(report.snapshot.value.index)
+    if report.status is None or has_snapshot:
+        return False
+    return report.status.value.log_end == 0 and not _stored_progress(report.status.value)
+
+
+def _lacks_writes(status: MemberStatus, report: MemberReport, highest: Sourced[int], state: ClusterState) -> bool:
     is_in_latest_term = (status.term or 0) >= (state.term or 0)
     has_caught_up = not status.unapplied and status.after_ns > highest.at_ns
     return (
         status.role is Role.LEADER
         and is_in_latest_term
         and has_caught_up
-        and 0 < _stored_progress(status) < highest.value
+        and (_stored_progress(status) > 0 or _has_empty_log(report))
+        and _stored_progress(status) < highest.value
     )
 
 

@@ -7,9 +7,10 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.replication import IN_FLIGHT_LAG, IN_FLIGHT_NS, missing_entries, status_at
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, RoleSpan, observers_by_node
 from helios_desktop.core.model.health import LOST, MemberHealth
-from helios_desktop.core.model.member_report import MemberReport
+from helios_desktop.core.model.member_report import MemberReport, MemberStatus
 from helios_protocol.messages import Stats
 
 SAME_PERIOD_NS: Final = 500_000_000
@@ -48,7 +49,9 @@ def collect_nodes(
                 lag = old.lag
                 lag_ns = old.lag_ns
             latency = _round_trips(node, leader_report)
-            latency_ns = None if latency is None or leader_report.latency is None else leader_report.latency.at_ns
+            latency_ns = None
+            if latency is not None and old is not None and old.latency is not None:
+                latency_ns = old.latency_ns if latency == old.latency else state.now_ns
             new = replace(new, lag=lag, lag_ns=lag_ns, latency=latency, latency_ns=latency_ns)
         nodes[node] = old if old is not None and old == new else new
 
@@ -105,11 +108,12 @@ def _may_have_restarted(report: MemberReport, roles: Sequence[RoleSpan]) -> bool
 def _lag(node: str, evidence: Evidence, leader_report: MemberReport) -> tuple[int | None, int | None]:
     """Return how many committed entries a member is behind the leader.
 
-    The lag normally comes from the leader's match index for the member. The member's own status is used instead in two
-    cases:
+    The lag normally comes from the leader's match index for the member. The member's own status is used instead in
+    these cases:
 
     - It shows no lag, and is either about as recent as the leader's status or from the same term.
     - There is no match index, and it is about as recent as the leader's status.
+    - It lacks more overdue entries than the match index implies, as after the member's disk was wiped.
 
     Returns:
         The lag and the time of the newest status used, or `(None, None)` if the lag is unknown.
@@ -120,9 +124,9 @@ def _lag(node: str, evidence: Evidence, leader_report: MemberReport) -> tuple[in
         return None, None
 
     match_index = None if leader_status.has_log_restarted else leader_status.match_indices.get(node)
+    match_lag = None if match_index is None else max(0, leader_status.commit_index - match_index)
     if own_status is not None:
-        index = own_status.commit_index if own_status.applied_index is None else own_status.applied_index
-        own_lag = None if index is None else max(0, leader_status.commit_index - index)
+        own_lag = missing_entries(own_status, leader_status)
         is_recent = leader_status.at_ns - own_status.at_ns <= SAME_PERIOD_NS
         # Trust a member that reports having caught up, because match indices are reset with each new leader.
         has_caught_up = own_lag == 0 and (is_recent or own_status.term == leader_status.term)
@@ -130,9 +134,22 @@ def _lag(node: str, evidence: Evidence, leader_report: MemberReport) -> tuple[in
         if has_caught_up or is_only_evidence:
             return own_lag, max(own_status.at_ns, leader_status.at_ns)
 
-    if match_index is not None:
-        return max(0, leader_status.commit_index - match_index), leader_status.at_ns
-    return None, None
+        overdue_lag = min(own_lag or 0, _overdue_lag(own_status, leader_report))
+        if overdue_lag > (match_lag or 0):
+            return overdue_lag, max(own_status.at_ns, leader_status.at_ns)
+
+    return (None, None) if match_lag is None else (match_lag, leader_status.at_ns)
+
+
+def _overdue_lag(own: MemberStatus, leader: MemberReport) -> int:
+    """Return a member's lag at the time of its own status, or 0 if the missing entries may just be in flight."""
+    target = status_at(leader, own.at_ns + SAME_PERIOD_NS)
+    if target is None or target.at_ns > own.at_ns + SAME_PERIOD_NS:
+        return 0
+    overdue_count = missing_entries(own, status_at(leader, own.after_ns - IN_FLIGHT_NS)) or 0
+    if overdue_count <= IN_FLIGHT_LAG:
+        return 0
+    return missing_entries(own, target) or 0
 
 
 def _round_trips(node: str, leader_report: MemberReport) -> Stats | None:

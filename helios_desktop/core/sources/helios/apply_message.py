@@ -311,7 +311,8 @@ def _apply_go_fields(
 
     snapshot = report.snapshot
     if status.snapshot is not None:
-        if status.snapshot.has_snapshot or snapshot is None:
+        # After a reconnect, the known snapshot may have been on a disk that was since wiped.
+        if status.snapshot.has_snapshot or snapshot is None or snapshot.observation.epoch != observation.epoch:
             snapshot = Sourced(status.snapshot.latest(), observation)
     elif status.snapshot_last is not None and status.snapshot_last > 0:
         old_index = None if snapshot is None else snapshot.value.index

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.rules.context import RuleContext
-from helios_desktop.core.cluster.rules.data.commit_regressed import find_regressions
+from helios_desktop.core.cluster.rules.data.commit_regressed import find_regressions, has_leader_no_snapshot
 from helios_desktop.core.cluster.rules.rule import Rule, Step
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding, Health, Writes
@@ -18,7 +18,11 @@ from helios_desktop.core.model.health import Finding, Health, Writes
 def _find(context: RuleContext) -> Iterator[Finding]:
     evidence = context.evidence
     leader = context.leadership.leader or ""
-    if not evidence.capabilities.restarts_log or context.writes.writes is Writes.WORKING:
+    if (
+        not evidence.capabilities.restarts_log
+        or context.writes.writes is Writes.WORKING
+        or has_leader_no_snapshot(context)
+    ):
         return
 
     status = evidence.status(leader)

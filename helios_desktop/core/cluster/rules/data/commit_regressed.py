@@ -7,18 +7,28 @@ from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Step
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding, Health, Writes
 from helios_desktop.core.model.incident import FindingSpan
+from helios_desktop.core.model.member_report import Role
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:
     observers = context.evidence.valid_observers
     snapshots = (observer.report.snapshot.value for observer in observers.values() if observer.report.snapshot)
-    may_have_snapshot = context.leadership.leader not in observers or any(snapshot.index for snapshot in snapshots)
+    is_leader_in_doubt = context.leadership.leader not in observers and not has_leader_no_snapshot(context)
+    may_have_snapshot = is_leader_in_doubt or any(snapshot.index for snapshot in snapshots)
     # On the Go server, the indices fall after a snapshot: see `snapshot_stall`.
     if (
         not (context.evidence.capabilities.restarts_log and may_have_snapshot)
         or context.writes.writes is Writes.WORKING
     ):
         yield from find_regressions(context, lambda node: context.recent(node, "commit_regressed"))
+
+
+def has_leader_no_snapshot(context: RuleContext) -> bool:
+    """Return whether the leader reports that it has no snapshot. If no node claims to lead, every voter must."""
+    reports = {node: observer.report for node, observer in context.evidence.valid_observers.items()}
+    leaders = {node for node, report in reports.items() if report.has_role(Role.LEADER)}
+    without_snapshot = {node for node, report in reports.items() if report.snapshot and not report.snapshot.value.index}
+    return without_snapshot >= (leaders or context.evidence.voters)
 
 
 def find_regressions(context: RuleContext, last_finding: Callable[[str], FindingSpan | None]) -> Iterator[Finding]:

@@ -1,4 +1,7 @@
-"""Detect member lists that disagree for 6 s, which is longer than a change takes to propagate (Raft paper §6)."""
+"""Detect member lists that disagree for 6 s, which is longer than a change takes to propagate (Raft paper §6).
+
+This is a notice. On the Go server, which does not replicate membership, it degrades health after a minute.
+"""
 
 from collections.abc import Iterator
 from itertools import combinations
@@ -10,7 +13,8 @@ from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step, ToolQuery
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.member_report import ListedMember
 from helios_desktop.core.model.text_utils import members_text
-from helios_protocol.timestamps import NS
+from helios_desktop.core.model.thresholds import PLANNED_NS
+from helios_protocol.timestamps import NS, EpochNs
 
 _GRACE_NS: Final = 6 * NS
 """Time for which member lists may differ before the rule fires.
@@ -25,7 +29,9 @@ def _find(context: RuleContext) -> Iterator[Finding]:
     observers = context.evidence.valid_observers
     reports = {node: observer.report for node, observer in observers.items() if not context.evidence.is_joining(node)}
     lists = [(node, report.members) for node, report in reports.items() if report.members is not None]
-    grace_ns = context.evidence.scale_duration(_GRACE_NS)
+    earlier = context.recent(cause="member_lists_differ")
+    # A reconnect renews a list's time, which must not interrupt the finding.
+    grace_ns = context.evidence.scale_duration(_GRACE_NS) if earlier is None else 0
     for (node, first), (other, second) in combinations(lists, 2):
         disputed = set(map(_identity, first.value)) ^ set(map(_identity, second.value))
         since_ns = max(first.at_ns, second.at_ns)
@@ -33,8 +39,15 @@ def _find(context: RuleContext) -> Iterator[Finding]:
             names = sorted({member.id for member in (*first.value, *second.value) if _identity(member) in disputed})
             text = f"{node} and {other} disagree on {members_text(names)}, and so on the quorum."
             clues = local_clues(context, "member_lists_differ", text)
-            yield Finding(text=text, level=Health.HEALTHY, evidence=second.observation, since_ns=since_ns, clues=clues)
+            level = _level(context, since_ns if earlier is None else earlier.since_ns)
+            yield Finding(text=text, level=level, evidence=second.observation, since_ns=since_ns, clues=clues)
             return
+
+
+def _level(context: RuleContext, since_ns: EpochNs) -> Health:
+    if context.evidence.capabilities.spreads_membership or context.now_ns - since_ns < PLANNED_NS:
+        return Health.HEALTHY
+    return Health.DEGRADED
 
 
 def _identity(member: ListedMember) -> str:

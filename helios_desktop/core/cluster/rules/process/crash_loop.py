@@ -60,6 +60,9 @@ def recent_restarts(context: RuleContext, node: str) -> list[MemberChange]:
     latest = changes(context, "restarted", RESTART_PAUSE_NS, node)
     waited_ns = context.now_ns - latest[-1].at_ns if latest else 0
     restarts = changes(context, "restarted", CRASH_LOOP_NS + waited_ns, node)
+    # A node that was removed and added again is a new member.
+    if removals := changes(context, "removed", CRASH_LOOP_NS + waited_ns, node):
+        restarts = [restart for restart in restarts if restart.after_ns > removals[-1].at_ns]
 
     for index in range(len(restarts) - 1, 0, -1):
         if restarts[index].after_ns - restarts[index - 1].at_ns > RESTART_PAUSE_NS:
