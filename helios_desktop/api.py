@@ -239,7 +239,7 @@ def read_recording(path: str | Path) -> Recording:
 
 async def _wait_until_connected(monitor: Monitor) -> None:
     is_known = bool(monitor.config.saved_id) or monitor.knows_members
-    first = FirstConnection(needs_status=True, gateways=len(monitor.config.addresses), is_known=is_known)
+    first = FirstConnection(gateways=len(monitor.config.addresses), is_known=is_known)
     done = asyncio.Event()
 
     def listener(_observation: Observation, events: tuple[Event, ...]) -> None:

@@ -32,7 +32,7 @@ MEANINGS: Final = {
     ExitCode.NO_STATUS: "connected, but no valid status received",
     ExitCode.DEGRADED: "status: the cluster is degraded",
     ExitCode.CRITICAL: "status: the cluster is in a critical state",
-    ExitCode.HEALTH_UNKNOWN: "status: the cluster's health is unknown",
+    ExitCode.HEALTH_UNKNOWN: "status: the cluster's health is unknown, or it is healthy but --wait timed out",
     ExitCode.INTERRUPTED: "Ctrl-C",
     ExitCode.TERMINATED: "SIGTERM or SIGHUP",
 }

@@ -8,7 +8,7 @@ from typing import Final
 from helios_desktop.core.cluster.ingest.connection_stats import missing_status_cause
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.observation import CONNECTED, FAILED, RECEIVING, Cause, ClockChange, Diagnosis, Phase
+from helios_desktop.core.model.observation import CONNECTED, FAILED, Cause, ClockChange, Diagnosis, Phase
 from helios_desktop.core.sources.net.failures import FailureMessage, explain
 from helios_desktop.core.system.terminal import printable
 from helios_protocol.messages import Malformed, ServerError
@@ -109,8 +109,6 @@ class FirstConnection:
     address is therefore probably wrong, and the outcome is `failure`.
 
     Args:
-        needs_status: Whether a status is required. If false, any message counts as success. Pass False when not
-            subscribing to status messages.
         gateways: The number of servers that the monitor connects to, whether they are gateways or members.
         is_known: Whether the cluster is saved, or its members were previously discovered through these addresses.
 
@@ -120,9 +118,8 @@ class FirstConnection:
         is_established: Whether the connection has succeeded. Later errors do not count as a failure.
     """
 
-    def __init__(self, *, needs_status: bool, gateways: int = 1, is_known: bool = False) -> None:
+    def __init__(self, *, gateways: int = 1, is_known: bool = False) -> None:
         self._is_known = is_known
-        self._needs_status = needs_status
         self._gateways = gateways
         self._connected_ns: dict[str, int] = {}
         self._failures: dict[str, ConnectionFailure] = {}
@@ -152,10 +149,7 @@ class FirstConnection:
             if observer.name not in self._failures or self._failures[observer.name].is_outage:
                 self._check_gateway(observer)
 
-        observers = state.observers.values()
-        has_status = any(observer.report.status is not None for observer in observers)
-        is_receiving = any(observer.connection.phase in RECEIVING for observer in observers)
-        self.is_established = has_status or (is_receiving and not self._needs_status)
+        self.is_established = any(observer.report.status is not None for observer in state.observers.values())
         if self.is_established or len(self._failures) < self._gateways:
             return
 

@@ -23,7 +23,6 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.failures import explain
 from helios_protocol.message_types import PERIODIC_TYPES
 from helios_protocol.timestamps import NS
-from helios_protocol.topics import Topic
 from tests.support.scripted_monitor import OBSERVER, START_NS, STATUS, OutputStream, monitor_of, phase
 
 WRONG_PASSWORD = explain(Cause.BAD_CREDENTIALS, "").summary[:-1]
@@ -188,12 +187,6 @@ async def test_tail_without_status_has_its_own_exit_code(out: OutputStream, err:
 
 async def test_tail_fails_if_time_is_over_before_the_first_status(out: OutputStream, err: OutputStream) -> None:
     assert await run(monitor_of(phase(Phase.CONNECTING)), out, err, for_s=0.01) == ExitCode.CANNOT_CONNECT
-
-
-@pytest.mark.slow
-async def test_tail_without_status_subscription_needs_no_status(out: OutputStream, err: OutputStream) -> None:
-    monitor = monitor_of(phase(Phase.LIVE), PONG, topics=frozenset({Topic.LATENCY}))
-    assert await run(monitor, out, err) == ExitCode.SUCCESS
 
 
 @pytest.mark.slow

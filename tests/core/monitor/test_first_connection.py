@@ -33,10 +33,8 @@ STOPPED = '{"type":"error","timestamp":"2024-01-15T10:30:00Z","data":{"error":"n
 class Play:
     """Test driver that feeds observations to a `FirstConnection`."""
 
-    def __init__(
-        self, gateways: int = 1, *, needs_status: bool = True, source: str = "", is_known: bool = False
-    ) -> None:
-        self.connection = FirstConnection(needs_status=needs_status, gateways=gateways, is_known=is_known)
+    def __init__(self, gateways: int = 1, *, source: str = "", is_known: bool = False) -> None:
+        self.connection = FirstConnection(gateways=gateways, is_known=is_known)
         self._source = source
         self._state = ClusterState()
         self._now_ns = START_NS
@@ -179,7 +177,7 @@ def test_error_message_of_the_gateway_is_shown() -> None:
 
 
 def test_timeout_without_socket_is_cannot_connect() -> None:
-    assert FirstConnection(needs_status=True).timeout_failure().kind is FailureKind.CANNOT_CONNECT
+    assert FirstConnection().timeout_failure().kind is FailureKind.CANNOT_CONNECT
     assert (
         Play().phase(Phase.AUTHENTICATING, Cause.ASKED).connection.timeout_failure().kind is FailureKind.CANNOT_CONNECT
     )
@@ -187,12 +185,6 @@ def test_timeout_without_socket_is_cannot_connect() -> None:
 
 def test_status_timeout_starts_when_connected() -> None:
     assert Play().phase(Phase.CONNECTING).wait(FIRST_STATUS_TIMEOUT_S + 1).connection.failure is None
-
-
-def test_without_status_subscription_any_message_is_enough() -> None:
-    play = Play(needs_status=False).phase(Phase.SYNCING)
-    assert not play.connection.is_established
-    assert play.phase(Phase.LIVE).connection.is_established
 
 
 def test_disabled_raft_is_reported() -> None:
