@@ -2,25 +2,41 @@
 rule_files: [helios-rules.yml]
 evaluation_interval: 5s
 tests:
-  - name: Two gateways raise one alert per incident, and none for planned work
+  - name: A fault stays one alert across causes, recorders and a takeover, and a notice raises none
     interval: 5s
     input_series:
-      - series: 'helios_cluster_open_incidents{instance="a", cluster="orders", cause="stopped", severity="warning"}'
-        values: 1x5 stale
-      - series: 'helios_cluster_open_incidents{instance="b", cluster="orders", cause="stopped", severity="warning"}'
-        values: 1x5 stale
-      - series: 'helios_cluster_open_incidents{instance="a", cluster="orders", cause="membership_change", severity="notice"}'
-        values: 1x9
+      - series: 'helios_cluster_open_incidents{instance="a", cluster="orders", topic="health", cause="stopped", severity="warning"}'
+        values: _ 1x4 stale
+      - series: 'helios_cluster_open_incidents{instance="b", cluster="orders", topic="health", cause="unreachable", severity="warning"}'
+        values: _x12 1x8 stale
+      - series: 'helios_cluster_open_incidents{instance="c", cluster="orders", topic="health", cause="stopped", severity="critical"}'
+        values: _x16 1x4 stale
+      - series: 'helios_cluster_open_incidents{instance="a", cluster="orders", topic="health", cause="membership_change", severity="notice"}'
+        values: 1x40
     alert_rule_test:
-      - {eval_time: 5s, alertname: HeliosIncident}
-      - eval_time: 10s
+      - {eval_time: 0s, alertname: HeliosIncident}
+      - eval_time: 50s
         alertname: HeliosIncident
         exp_alerts:
-          - exp_labels: {cluster: orders, cause: stopped, severity: warning}
+          - exp_labels: {cluster: orders, topic: health, severity: warning}
             exp_annotations:
-              summary: "orders has an incident: stopped."
+              summary: "orders has an incident: health."
               description: The recorder's web page shows what happened, and to which member.
-      - {eval_time: 30s, alertname: HeliosIncident}
+      - eval_time: 70s
+        alertname: HeliosIncident
+        exp_alerts:
+          - exp_labels: {cluster: orders, topic: health, severity: warning}
+            exp_annotations:
+              summary: "orders has an incident: health."
+              description: The recorder's web page shows what happened, and to which member.
+      - eval_time: 90s
+        alertname: HeliosIncident
+        exp_alerts:
+          - exp_labels: {cluster: orders, topic: health, severity: critical}
+            exp_annotations:
+              summary: "orders has an incident: health."
+              description: The recorder's web page shows what happened, and to which member.
+      - {eval_time: 180s, alertname: HeliosIncident}
 
   - name: Writes that pause for an election raise no alert
     interval: 5s

@@ -5,11 +5,15 @@ groups:
     interval: 5s
     rules:
       - alert: HeliosIncident
-        # The alert inherits the incident's severity. Planned maintenance is a notice, and is excluded.
-        expr: max by (cluster, cause, severity) (helios_cluster_open_incidents{severity!~"info|notice"}) > 0
-        for: 10s
+        # The recorder has already applied the delays and the severity of its own alerts, so there is no `for`.
+        # The cause is dropped, because it can be refined. The worst severity wins if recorders disagree, and the
+        # one-minute window bridges a takeover.
+        expr: |
+          max by (cluster, topic, severity) (max_over_time(helios_cluster_open_incidents{severity="critical"}[1m:5s]))
+          or on (cluster, topic)
+          max by (cluster, topic, severity) (max_over_time(helios_cluster_open_incidents{severity="warning"}[1m:5s]))
         annotations:
-          summary: "{{ $labels.cluster }} has an incident: {{ $labels.cause }}."
+          summary: "{{ $labels.cluster }} has an incident: {{ $labels.topic }}."
           description: The recorder's web page shows what happened, and to which member.
       - alert: HeliosWritesStopped
         expr: max by (cluster) (helios_cluster_writes{state="stopped"}) == 1

@@ -68,6 +68,11 @@ class ClusterAlerting:
             alert for alert in (*self._alerts.active.values(), *self._alerts.resolved) if self._is_wanted(alert)
         )
 
+    @property
+    def incident_severities(self) -> dict[str, Severity]:
+        """The severity of each active incident alert, by `Incident.subject`, regardless of the settings."""
+        return {alert.subject: alert.severity for alert in self._alerts.active.values() if alert.kind == "incident"}
+
     def follow(self, source: Monitor | None) -> None:
         """Start checking `source` for alerts, replacing any previous monitor.
 

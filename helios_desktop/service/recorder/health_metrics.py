@@ -7,10 +7,7 @@ from typing import Final, NamedTuple
 
 from prometheus_client.core import GaugeMetricFamily, Metric
 
-from helios_desktop.core.alerts.urgency import find_urgency
-from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Incident
 from helios_desktop.service.recorder.readiness import Check, ClusterReadiness
 
 DESCRIPTIONS: Final = {
@@ -27,7 +24,7 @@ DESCRIPTIONS: Final = {
     "helios_cluster_has_leader": "1 if the cluster has a leader",
     "helios_cluster_term": "The term of the leader",
     "helios_cluster_failure_tolerance": "How many more members can fail before writes stop",
-    "helios_cluster_open_incidents": "Open incidents, by the cause and severity of each ongoing fault",
+    "helios_cluster_open_incidents": "Open incidents, by topic, by the cause of each fault, and by alert severity",
     "helios_member_role": "1 for the current role of the member",
     "helios_member_reachability": "1 for the current reachability of the member, according to its peers",
 }
@@ -74,32 +71,24 @@ def _samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
     yield _Sample("helios_cluster_has_leader", {}, health.has_leader)
     yield _Sample("helios_cluster_term", {}, health.term)
     yield _Sample("helios_cluster_failure_tolerance", {}, health.tolerance)
-
-    ongoing = Counter(labels for incident in readiness.incidents for labels in _ongoing_causes(incident).items())
-    for (cause, severity), count in ongoing.items():
-        yield _Sample("helios_cluster_open_incidents", {"cause": cause, "severity": severity.name.lower()}, count)
+    yield from _incident_samples(readiness)
 
     for member in health.members.values():
         yield from _state_set("helios_member_role", member.role, member=member.id)
         yield from _state_set("helios_member_reachability", member.reachability, member=member.id)
 
 
-def _ongoing_causes(incident: Incident) -> dict[str, Severity]:
-    """Map the cause of each of an incident's ongoing faults to its severity.
+def _incident_samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
+    """Count the open incidents. Each has the severity of its alert, or is a notice until it has one."""
+    counts = Counter[tuple[str, str, Severity]]()
+    for incident in readiness.incidents:
+        severity = readiness.alert_severities.get(incident.subject, Severity.NOTICE)
+        causes = {fault.cause for fault in incident.faults if fault.until_ns is None}
+        counts.update((incident.topic, cause, severity) for cause in sorted(causes or {incident.cause}))
 
-    A fault that only reports a brief slowdown has at most NOTICE severity.
-
-    Faults that have ended are excluded. The incident stays open until the cluster is stable again, so including them
-    would let even a momentary fault trigger a Prometheus alert.
-    """
-    urgency = find_urgency(incident, incident.active_ns).severity
-    slow_causes = {name for name, rule in RULES.items() if rule.is_slowness}
-    open_faults = [fault for fault in incident.faults if fault.until_ns is None]
-    # Sort so that the most severe fault for each cause wins.
-    return {
-        fault.cause: min(fault.severity, urgency) if fault.cause in slow_causes else fault.severity
-        for fault in sorted(open_faults, key=lambda fault: fault.severity)
-    }
+    for (topic, cause, severity), count in counts.items():
+        labels = {"topic": topic, "cause": cause, "severity": severity.name.lower()}
+        yield _Sample("helios_cluster_open_incidents", labels, count)
 
 
 def _state_set(name: str, present: StrEnum, **labels: str) -> Iterator[_Sample]:

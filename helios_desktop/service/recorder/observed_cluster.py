@@ -408,6 +408,7 @@ class ObservedCluster:
             notifier.due_counts,
             state.health,
             state.open_incidents,
+            alert_severities=self._alerting.incident_severities,
             slowdown=slowdown_of(state),
             is_alerting=self._is_sending(),
         )

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.incident import Incident
 
@@ -43,6 +44,7 @@ class ClusterReadiness:
         slowdown: Multiplier applied to the normal polling interval.
         health: The cluster's health. May be stale while the cluster is not being observed.
         incidents: The open incidents, which may also be stale.
+        alert_severities: The severity of each incident's active alert, by `Incident.subject`.
         is_watched: Whether this recorder is monitoring the cluster.
         is_alerting: Whether this recorder sends the cluster's alerts.
     """
@@ -52,6 +54,7 @@ class ClusterReadiness:
     slowdown: int = field(default=1, kw_only=True)
     health: ClusterHealth = field(default_factory=ClusterHealth)
     incidents: tuple[Incident, ...] = ()
+    alert_severities: Mapping[str, Severity] = field(default_factory=dict, kw_only=True)
     is_watched: bool = True
     is_alerting: bool = True
 

@@ -31,9 +31,11 @@ MEMBERS: Final = {
 HEALTH: Final = ClusterHealth(
     Health.DEGRADED, writes=Writes.WORKING, has_leader=True, term=7, tolerance=0, members=MEMBERS
 )
-STOPPED: Final = incident_of(subject="b", cause="stopped", since_ns=1, severity=Severity.WARNING)
+STOPPED: Final = incident_of(subject="health", cause="stopped", since_ns=1, severity=Severity.WARNING)
 DUTIES: Final = ["helios_cluster_watched", "helios_cluster_alerting"]
-DEGRADED: Final = ClusterReadiness(dict.fromkeys(Check, ""), {"webhook": 2}, HEALTH, (STOPPED, STOPPED))
+DEGRADED: Final = ClusterReadiness(
+    dict.fromkeys(Check, ""), {"webhook": 2}, HEALTH, (STOPPED, STOPPED), alert_severities={"health": Severity.WARNING}
+)
 
 
 def exposition(readiness: ClusterReadiness, name: str = "orders") -> str:
@@ -80,7 +82,7 @@ def test_health_is_exported() -> None:
         "helios_cluster_writes working": 1,
         "helios_cluster_has_leader": 1,
         "helios_cluster_term": 7,
-        "helios_cluster_open_incidents stopped warning": 2,
+        "helios_cluster_open_incidents stopped warning health": 2,
         "helios_member_role a leader": 1,
         "helios_member_reachability a reachable": 1,
         "helios_member_reachability b unreachable": 1,
@@ -93,16 +95,19 @@ def test_remote_cluster_has_no_health_metrics() -> None:
     assert values(ClusterReadiness({}, {}, is_watched=False, is_alerting=False)) == dict.fromkeys(DUTIES, 0)
 
 
-def test_ongoing_faults_exported_and_brief_slowness_is_notice() -> None:
+@pytest.mark.parametrize(("alerts", "severity"), [({}, "notice"), ({"health": Severity.CRITICAL}, "critical")])
+def test_ongoing_faults_have_alert_severity(alerts: dict[str, Severity], severity: str) -> None:
     extra_faults = (
         Fault(cause="frozen", node="a", since_ns=1, until_ns=2),
         Fault(cause="slow_disk", node="c", since_ns=1),
     )
     incident = msgspec.structs.replace(STOPPED, faults=(*STOPPED.faults, *extra_faults))
     incident_labels = [
-        name.split()[1:] for name in values(replace(DEGRADED, incidents=(incident,))) if "incidents" in name
+        name.split()[1:]
+        for name in values(replace(DEGRADED, incidents=(incident,), alert_severities=alerts))
+        if "incidents" in name
     ]
-    assert incident_labels == [["stopped", "warning"], ["slow_disk", "notice"]]
+    assert incident_labels == [["slow_disk", severity, "health"], ["stopped", severity, "health"]]
 
 
 @pytest.mark.parametrize(
