@@ -72,10 +72,10 @@ def fixture_observations(fixture: Path, scratch: Path) -> Sequence[Observation]:
         case "sequences":
             return read_recording(fixture).observations
         case _:
-            return read_observations(_as_journal(fixture, scratch))
+            return read_observations(as_journal(fixture, scratch))
 
 
-def _as_journal(fixture: Path, scratch: Path) -> Path:
+def as_journal(fixture: Path, scratch: Path) -> Path:
     path = scratch / "recording.helios"
     if fixture.name.endswith(".helios.xz"):
         path.write_bytes(lzma.decompress(fixture.read_bytes()))
@@ -116,7 +116,7 @@ def _save_texts(target: Path, fixture: Path) -> None:
     folder = target / fixture.relative_to(FIXTURES)
     folder.mkdir(parents=True, exist_ok=True)
     with TemporaryDirectory() as scratch:
-        journal = _as_journal(fixture, Path(scratch))
+        journal = as_journal(fixture, Path(scratch))
         states = _sampled_states(read_observations(journal))
         with JournalReader(journal) as reader:
             timeline = read_timeline(reader)

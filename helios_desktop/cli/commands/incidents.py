@@ -27,7 +27,7 @@ from helios_desktop.core.export.report_checks import RangeChecks, checked_curves
 from helios_desktop.core.export.report_loader import read_range
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import duration_text
+from helios_desktop.core.model.formatting import duration_text, length_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.monitor import Monitor
@@ -135,9 +135,9 @@ async def incidents_of_recording(
         if rows := all_incident_rows(path, within):
             return mark_open_rows(path, rows), None
         with read_range(path, within.since_ns, within.until_ns, job) as recorded:
-            curves = checked_curves(recorded.span, recorded.summary.end.source)
+            curves = checked_curves(recorded.span, recorded.history.end.source)
             recorded.fill(curves, job)
-            return [], summarize_checks(recorded.summary, curves)
+            return [], summarize_checks(recorded.history, curves)
 
     rows, checked = await run_job(read, "reading", err=err)
     if not rows:
@@ -181,6 +181,6 @@ def _record(row: IncidentRow) -> dict[str, object]:
 def _line(row: IncidentRow, *, is_coloured: bool) -> str:
     text = row.summary
     if row.incident.over_ns is None and row.duration and row.duration_ns >= NS:
-        duration = duration_text(row.duration_ns)
+        duration = length_text(row.at_ns, row.at_ns + row.duration_ns)
         text += f"; not resolved after {duration}" if row.is_open else f"; lasted at least {duration}. {END_UNKNOWN}"
     return f"{line_start(row.at_ns, row.severity, None, is_coloured=is_coloured)} {escaped(text)}"

@@ -23,7 +23,7 @@ from yarl import URL
 
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import TimeStyle, age_text, date_time_text, plain_numbers
+from helios_desktop.core.model.formatting import TimeStyle, age_text, date_time_text, length_text, plain_numbers
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.sources.net.address import Address
@@ -222,7 +222,7 @@ def notification_record(notification: Notification) -> dict[str, str | int | Non
     Returns:
         An object with `text` (the complete message, for chat), `id`, `status` ("active" or "resolved"), `severity`,
         `repeat`, `cluster`, `environment` (or None), `summary` (the message without cluster, state and times), `since`
-        and `until` (None while active). Times are RFC 3339 in UTC.
+        and `until` (None while active, or if the end was not seen). Times are RFC 3339 in UTC.
     """
     # Each value is one line without control characters, because it also becomes an environment variable.
     cluster, environment, alert_id, summary = (
@@ -234,7 +234,7 @@ def notification_record(notification: Notification) -> dict[str, str | int | Non
     until_ns = notification.until_ns
     name = f"{cluster} ({environment})" if environment else cluster
     if until_ns is not None:
-        duration = plain_numbers(age_text(until_ns - since_ns))
+        duration = plain_numbers(length_text(since_ns, until_ns))
         if notification.is_end_seen:
             ending = f"It lasted {duration}."
         else:
@@ -257,7 +257,7 @@ def notification_record(notification: Notification) -> dict[str, str | int | Non
         "environment": environment or None,
         "summary": summary,
         "since": format_timestamp(since_ns),
-        "until": None if until_ns is None else format_timestamp(until_ns),
+        "until": None if until_ns is None or not notification.is_end_seen else format_timestamp(until_ns),
     }
 
 

@@ -193,10 +193,8 @@ def _ended_incidents(events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedC
         incident = event.body
         if isinstance(incident, Incident) and incident.until_ns is not None:
             text = f"{incident.sentence} {WITHDRAWAL}" if incident.withdrawn_outages else incident.sentence
-            last_faults = {fault.node: fault for fault in incident.faults}.values()
-            is_end_seen = all(fault.is_end_seen for fault in last_faults)
-            until_ns = incident.until_ns if is_end_seen else incident.active_ns
-            yield ("incident", incident.subject), EndedCondition(text, until_ns, is_end_seen)
+            until_ns = incident.until_ns if incident.is_end_seen else incident.active_ns
+            yield ("incident", incident.subject), EndedCondition(text, until_ns, incident.is_end_seen)
 
 
 def is_reporting(observer: ObserverState) -> bool:

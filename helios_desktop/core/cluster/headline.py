@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import product
+from operator import attrgetter
 from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.health.evidence import Evidence
@@ -11,9 +12,9 @@ from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import age_text
+from helios_desktop.core.model.formatting import age_text, length_text
 from helios_desktop.core.model.health import ClusterHealth, Finding, Health, MemberHealth, Reachability, Writes
-from helios_desktop.core.model.incident import Incident, Votes
+from helios_desktop.core.model.incident import Fault, Incident, Votes
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.text_utils import members_text, plural
@@ -26,6 +27,7 @@ _JOINING_NS: Final = 2 * NS
 _FIRST_STATUS_NS: Final = 4 * NS
 """Time to wait for a member's first status. Long enough for the status request to time out."""
 _MAX_CAUSES: Final = 2
+_MINUTE_NS: Final = 60 * NS
 _PARTIAL_LIST: Final = (
     "The server hides the member list, so members that are down may be missing. If it is a proxy, connect to a member."
 )
@@ -196,16 +198,44 @@ def headline_since_ns(state: ClusterState, health: ClusterHealth) -> EpochNs | N
     """
     if health.is_partial:
         return None  # the member may have held its role since long before monitoring started
+    fault = _headline_fault(state, health)
+    return health.since_ns if fault is None else fault.since_ns
+
+
+def headline_duration(state: ClusterState, health: ClusterHealth, now_ns: EpochNs) -> str:
+    """Format how long the headline has applied, such as `20 s` or `at least 20 s`, or return "" if unknown."""
+    since_ns = headline_since_ns(state, health)
+    if since_ns is None or now_ns - since_ns < NS:
+        return ""
+    if health.level is Health.HEALTHY and now_ns - since_ns >= _MINUTE_NS:
+        minutes = (now_ns - since_ns) // _MINUTE_NS  # ticking seconds would only distract
+        return age_text(minutes * _MINUTE_NS)
+
+    length = length_text(since_ns, now_ns)
+    return length if _is_start_seen(state, health) else f"at least {length}"
+
+
+def _is_start_seen(state: ClusterState, health: ClusterHealth) -> bool:
+    if health.level in (Health.HEALTHY, Health.UNKNOWN):
+        return True
+    if fault := _headline_fault(state, health):
+        return fault.is_begin_seen
+    if state.outages and state.outages[-1].ended_ns is None:
+        return state.outages[-1].is_begin_seen
+    return all(member.is_begin_seen for member in health.members.values())
+
+
+def _headline_fault(state: ClusterState, health: ClusterHealth) -> Fault | None:
     if not health.findings or health.findings[0].level is Health.HEALTHY:
-        return health.since_ns
+        return None
 
     cause = health.findings[0].cause
     faults = (fault for incident in state.open_incidents for fault in incident.faults)
     ongoing = [fault for fault in faults if fault.until_ns is None]
     if cause in {"silent", "silent_quorum"}:
         # Both headlines refer to the same nodes, so keep the timer running when one replaces the other.
-        return max((fault.since_ns for fault in ongoing if fault.cause == "silent"), default=health.since_ns)
-    return min((fault.since_ns for fault in ongoing if fault.cause == cause), default=health.since_ns)
+        return max((fault for fault in ongoing if fault.cause == "silent"), key=attrgetter("since_ns"), default=None)
+    return min((fault for fault in ongoing if fault.cause == cause), key=attrgetter("since_ns"), default=None)
 
 
 def unresolved_alarm(state: ClusterState) -> Incident | None:

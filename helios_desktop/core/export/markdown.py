@@ -4,23 +4,20 @@ Repeated rows are grouped as in the GUI.
 """
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from datetime import tzinfo
 from itertools import islice
 from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.csv_columns import subjects_of
 from helios_desktop.core.export.event_source import SourceReader
-from helios_desktop.core.export.metadata import ExportMetadata, missing_periods, states_of
+from helios_desktop.core.export.metadata import ExportMetadata
 from helios_desktop.core.export.summary import build_summary
-from helios_desktop.core.journal.reader import LAST
 from helios_desktop.core.model.event import sanitize_line
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import count_text, date_time_text, plain_numbers
-from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.text_utils import names_text
 from helios_desktop.core.timeline.filter_syntax import filter_text
 from helios_desktop.core.timeline.grouping import group_repeats
@@ -44,9 +41,7 @@ _LINK: Final = re.compile(r"//|www\.|@|\w\.[^\W\d]{2}", re.IGNORECASE)
 
 def markdown_header(reader: SourceReader, meta: ExportMetadata, zone: tzinfo | None) -> str:
     """Format the summary, export scope and table header. A `zone` of None means local time."""
-    since_ns, last_ns = meta.span_ns or (0, 0)
-    until_ns = min(last_ns + 1, reader.query.filter.until_ns or LAST)
-    summary = build_summary(reader.timeline, _end_states(reader, meta), (since_ns, until_ns), zone)
+    summary = build_summary(meta.summary, meta.notes, zone)
     blocks = [
         f"# {_escaped(summary.title)}",
         *(f"**{label}.** {_escaped(text, _MAX_PARAGRAPH)}" for label, text in summary.paragraphs.items()),
@@ -56,25 +51,9 @@ def markdown_header(reader: SourceReader, meta: ExportMetadata, zone: tzinfo | N
     return "\n\n".join(blocks)
 
 
-def _end_states(reader: SourceReader, meta: ExportMetadata) -> Sequence[ClusterState]:
-    """Return each monitoring session's last cluster state within the exported time range.
-
-    If the cluster is live but the range ends in the past, the states come from the journal. Without a journal, the
-    current state is used instead, with its health and open incidents cleared.
-    """
-    live = reader.source.live
-    if meta.span_ns is None:
-        return ()
-    if live is None or meta.span_ns[1] >= live.now_ns:
-        return meta.states
-    if reader.reader is None:
-        return [replace(live.state, health=ClusterHealth(), open_incidents=())]
-    return states_of(reader.reader, reader.query.filter)
-
-
 def _scope_lines(reader: SourceReader, meta: ExportMetadata, zone: tzinfo | None) -> Iterator[str]:
     span = " to ".join(date_time_text(at_ns, zone, with_zone=True) for at_ns in meta.span_ns or ())
-    gaps = [f"{date_time_text(since_ns, zone)}, {reason}" for since_ns, reason in missing_periods(meta)]
+    gaps = [f"{date_time_text(gap.since_ns, zone)}, {gap.text}" for gap in meta.summary.gaps]
     if len(gaps) > _MAX_GAPS:
         gaps[_MAX_GAPS:] = [f"and {count_text(len(gaps) - _MAX_GAPS)} more, which a JSON export lists"]
     if meta.dropped_events:

@@ -22,8 +22,8 @@ from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_charts import GRAPH_HEIGHT, GRAPH_WIDTH, Curves, chart
 from helios_desktop.core.export.report_checks import checked_curves, summarize_checks
 from helios_desktop.core.export.report_loader import RecordedRange, read_range
-from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
-from helios_desktop.core.export.summary import build_summary, importance, times_without_data
+from helios_desktop.core.export.report_sessions import RecordedPart, RecordedSessions, ReportedIncident
+from helios_desktop.core.export.summary import build_summary
 from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
@@ -45,11 +45,12 @@ from helios_desktop.core.system.atomic_file import AtomicFile, check_not_source,
 from helios_desktop.core.system.terminal import escaped_controls
 from helios_desktop.core.system.threads import Progress
 from helios_desktop.core.system.version import program_version
+from helios_desktop.core.timeline.data_gaps import DataGap
 from helios_desktop.core.timeline.grouping import group_repeats, most_important
 from helios_desktop.core.timeline.historical_health import DISCONNECTED_TYPES
 from helios_desktop.core.timeline.incident_description import describe_incident
 from helios_desktop.core.timeline.row import DEFAULT_KINDS, Query, Row, RowKind
-from helios_desktop.core.timeline.timeline import Timeline, read_timeline
+from helios_desktop.core.timeline.timeline import Timeline
 
 MAX_EVENTS: Final = 500
 MAX_RAW_LENGTH: Final = 4_000
@@ -145,18 +146,19 @@ def _template_values(
     about: tuple[str, int] | None,
 ) -> dict[str, object]:
     summary = recorded.summary
+    history = recorded.history
     span = recorded.span
     manifest = recorded.manifest
     reader = recorded.reader
-    sessions = summary.sessions
+    sessions = history.sessions
 
-    incidents = _incidents_to_describe(summary, about)
+    incidents = _incidents_to_describe(recorded, about)
     descriptions = [
         describe_incident(incident.incident, _end_state(incident), clock.zone, incident.end_ns)
         for incident in incidents
     ]
     only_incident = incidents[0].incident if len(incidents) == 1 else None
-    is_open = summary.is_open and (only_incident is None or only_incident.until_ns is None)
+    is_open = history.is_open and (only_incident is None or only_incident.until_ns is None)
 
     # The curves of all sections are filled in one pass over the samples.
     is_about_elections = any(_is_about_elections(description.incident) for description in descriptions)
@@ -168,16 +170,14 @@ def _template_values(
         for description in descriptions
     ]
     overview_curves = [] if only_incident else [Curves(span, ("latency", "wal_fsync", "commit_rate"))]
-    check_curves = [] if summary.incidents else checked_curves(span, summary.end.source)
+    check_curves = [] if history.incidents else checked_curves(span, history.end.source)
     recorded.fill([*incident_curves, *overview_curves, *check_curves, appendix_curves], job)
 
-    timeline = read_timeline(reader)
+    timeline = recorded.timeline
     periods = timeline.periods()
     within = EventFilter(since_ns=span[0], until_ns=span[1])
     rows, events_note = _read_rows(timeline, replace(event_filter, since_ns=span[0], until_ns=span[1]), job)
-    states = [session.end for session in sessions]
-    gaps = times_without_data(periods, states, span)
-    is_relevant = _relevance_test([description.incident for description in descriptions], gaps)
+    is_relevant = _relevance_test([description.incident for description in descriptions], summary.no_data)
     lines, more_lines = _story(timeline, within, clock, is_relevant)
     notes = [note for note in reader.notes() if within.overlaps(note.at_ns, note.until_ns or note.at_ns)]
 
@@ -187,40 +187,39 @@ def _template_values(
         "program": f"Helios Desktop {program_version()}",
         "cluster": manifest.cluster or source.stem,
         "environment": "DEMO" if is_simulated else manifest.environment,
-        "tint": summary.end.health.level.value if is_open else "",
-        "opening": build_summary(timeline, states, span, clock.zone, about),
-        "noun": summary.end.noun,
-        "server": summary.end.server,
+        "tint": history.end.health.level.value if is_open else "",
+        "opening": build_summary(summary, notes, clock.zone, about),
+        "noun": history.end.noun,
+        "server": history.end.server,
         "is_about_one": only_incident is not None,
         "descriptions": [
-            (description, chart(summary, curves, clock, description, periods))
+            (description, chart(history, curves, clock, description, periods))
             for description, curves in zip(descriptions, incident_curves, strict=True)
         ],
-        "overview": chart(summary, overview_curves[0], clock, None, periods) if overview_curves else None,
-        "appendix_chart": chart(summary, appendix_curves, clock, descriptions[0], periods) if appendix_keys else None,
+        "overview": chart(history, overview_curves[0], clock, None, periods) if overview_curves else None,
+        "appendix_chart": chart(history, appendix_curves, clock, descriptions[0], periods) if appendix_keys else None,
         "names": short_names(node for session in sessions for node in session.end.members),
         "lines": [(row, _symbol(row), row.end_text(partial(clock.time, digits=0))) for row in lines],
         "has_later_ends": any((row.end_ns or 0) > span[1] for row in lines),
         "more_lines": more_lines,
-        "source": _source_text(summary),
-        "checked": summarize_checks(summary, check_curves),
-        "blind_spot": summary.end.health.blind_spot,
+        "source": _source_text(history, len(summary.gaps)),
+        "checked": summarize_checks(history, check_curves),
+        "blind_spot": history.end.health.blind_spot,
         "events_note": events_note,
         "rows": rows,
         "is_cut": any(session.is_cut for session in sessions),
-        "gaps": _gap_table(summary, clock),
-        "quality": _quality_table(sessions, summary.end.server),
+        "gaps": _gap_table(summary.gaps, clock),
+        "quality": _quality_table(sessions, history.end.server),
         "notes": notes[:MAX_ROWS],
         "origin": _origin_text(source, manifest, clock),
     }
 
 
-def _incidents_to_describe(summary: RangeSummary, about: tuple[str, int] | None) -> list[ReportedIncident]:
+def _incidents_to_describe(recorded: RecordedRange, about: tuple[str, int] | None) -> list[ReportedIncident]:
     """Return the incidents that are described in full, oldest first."""
-    incidents = [row for row in summary.incidents if row.incident.key == about]
-    if not incidents:
-        incidents = sorted(summary.incidents, key=lambda row: importance(row.incident))[-MAX_DESCRIPTIONS:]
-    return sorted(incidents, key=lambda row: row.incident.since_ns)
+    ranking = [ranked.incident.key for ranked in recorded.summary.incidents]
+    keys = [about] if about in ranking else ranking[:MAX_DESCRIPTIONS]
+    return [row for row in recorded.history.incidents if row.incident.key in keys]
 
 
 def _end_state(incident: ReportedIncident) -> ClusterState:
@@ -339,32 +338,9 @@ def _truncated(observation: Observation) -> Observation:
 # --- Tables -----------------------------------------------------------------------------------------------------------
 
 
-class _GapRow(NamedTuple):
-    since_ns: int
-    until_ns: int
-    source: str
-    reason: str
-    lost: int | None
-
-
-def _gap_table(summary: RangeSummary, clock: TimeFormatter) -> Table:
-    """Build the table of unrecorded periods and per-gateway data gaps."""
-    gaps = [
-        _GapRow(gap.since_ns, gap.until_ns, "everything", gap.reason_text, gap.lost or None) for gap in summary.missing
-    ]
-    for session in summary.sessions:
-        for gap in session.end.gaps:
-            end_ns = session.until_ns if gap.until_ns is None else gap.until_ns
-            if gap.since_ns < summary.sessions[-1].until_ns and end_ns >= summary.sessions[0].since_ns:
-                source = gap.observer or "everything"
-                gaps.append(_GapRow(gap.since_ns, end_ns, source, gap.cause.replace("_", " "), gap.lost))
-    gaps.sort(key=lambda gap: (gap.since_ns, gap.until_ns))
-
-    rows = [
-        (source, reason, clock.time(since_ns, digits=1), duration_text(until_ns - since_ns), count_text(lost))
-        for since_ns, until_ns, source, reason, lost in gaps
-    ]
-    return _table(("From", "Reason", "Since", "Duration", "Messages lost"), rows)
+def _gap_table(gaps: Sequence[DataGap], clock: TimeFormatter) -> Table:
+    rows = [(gap.source or "everything", gap.reason, clock.time(gap.since_ns, digits=0), gap.duration) for gap in gaps]
+    return _table(("From", "Reason", "Since", "Duration"), rows)
 
 
 def _quality_table(sessions: Sequence[RecordedPart], server: str) -> Table:
@@ -377,22 +353,20 @@ def _quality_table(sessions: Sequence[RecordedPart], server: str) -> Table:
         skew = UNKNOWN if offset_ms is None else signed_text(latency_text, round(offset_ms))
         rows.append((name, *counts, skew))
 
-    head = ("Messages", "Dropped", "Dropped, estimated", "Malformed", "Out of order", "Gaps", "Clock skew")
+    head = ("Messages", "Dropped", "Dropped, estimated", "Malformed", "Out of order", "Interruptions", "Clock skew")
     return _table((server.capitalize(), *head), rows)
 
 
-def _source_text(summary: RangeSummary) -> str:
+def _source_text(history: RecordedSessions, gap_count: int) -> str:
     servers: set[str] = set()
     messages = 0
-    gaps = len(summary.missing)
-    for session in summary.sessions:
+    for session in history.sessions:
         servers.update(name for name, observer in session.end.observers.items() if observer.traffic.messages)
         messages += sum(observer.traffic.messages for observer in session.end.observers.values())
         messages -= sum(observer.traffic.messages for observer in session.begin.observers.values())
-        gaps += sum(gap.until_ns is None or gap.until_ns > session.since_ns for gap in session.end.gaps)
 
-    gaps_text = count_text(gaps, "gap") if gaps else "no gaps"
-    return f"Source: {plural(len(servers), summary.end.server)}, {count_text(messages, 'message')}, {gaps_text}"
+    gaps_text = count_text(gap_count, "gap") if gap_count else "no gaps"
+    return f"Source: {plural(len(servers), history.end.server)}, {count_text(messages, 'message')}, {gaps_text}"
 
 
 def _origin_text(source: Path, manifest: Manifest, clock: TimeFormatter) -> str:

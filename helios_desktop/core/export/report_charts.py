@@ -16,7 +16,7 @@ from msgspec import structs
 
 from helios_desktop.core.cluster.history.series import Array, SeriesKey, SeriesLike
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.export.report_summary import RangeSummary
+from helios_desktop.core.export.report_sessions import RecordedSessions
 from helios_desktop.core.graphs.axes import AxisRange, TimeScale, time_ticks
 from helios_desktop.core.graphs.bands import Band, bands
 from helios_desktop.core.graphs.definitions import GraphDefinition, GraphLine, source_graphs
@@ -104,7 +104,7 @@ class Bar:
     title: str
 
 
-def _periods(summary: RangeSummary) -> Iterator[GraphPeriod]:
+def _periods(summary: RecordedSessions) -> Iterator[GraphPeriod]:
     for part in summary.sessions:
         yield GraphPeriod(
             since_ns=part.since_ns,
@@ -527,7 +527,7 @@ class Chart(NamedTuple):
 
 
 def chart(
-    summary: RangeSummary,
+    summary: RecordedSessions,
     curves: Curves,
     clock: TimeFormatter,
     description: IncidentDescription | None,
@@ -549,8 +549,8 @@ def chart(
     nodes = lane_data.nodes
     lanes = [(node, _lane(lane_data.of_node(node), span, clock)) for node in nodes[:MAX_LANES]]
 
-    missing = (Band(gap.since_ns, gap.until_ns) for gap in summary.missing)
-    all_bands = [*missing, *bands(periods, *span)]
+    all_bands = [Band(*period) for period in summary.no_data]
+    all_bands += (band for band in bands(periods, *span) if band.outage)
 
     colours = member_colours(summary.end.all_colour_slots, nodes)
     during = None if description is None else description.span_ns

@@ -19,8 +19,8 @@ from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import is_participating
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_charts import Curves
-from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
-from helios_desktop.core.model.formatting import UNKNOWN, age_text, count_text
+from helios_desktop.core.export.report_sessions import RecordedPart, RecordedSessions
+from helios_desktop.core.model.formatting import UNKNOWN, age_text, count_text, total_length_text
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.text_utils import members_text, names_text, plural
 from helios_desktop.core.model.times import RangeNs
@@ -98,7 +98,7 @@ def checked_curves(span: RangeNs, source: str) -> list[Curves]:
     return [Curves(span, [key]) for key in dict.fromkeys(keys) if key not in _DESCRIBED]
 
 
-def summarize_checks(summary: RangeSummary, curves: Sequence[Curves]) -> RangeChecks | None:
+def summarize_checks(summary: RecordedSessions, curves: Sequence[Curves]) -> RangeChecks | None:
     """Return the report section that lists what was and was not checked in a time range without incidents.
 
     Args:
@@ -148,7 +148,7 @@ def summarize_checks(summary: RangeSummary, curves: Sequence[Curves]) -> RangeCh
     without_data = f"No data for: {names_text(unchecked_labels)}." if unchecked_labels else ""
     unchecked = [unmeasured or unmeasured_in_short, without_data, summary.end.health.blind_spot, _CLIENTS]
 
-    gap_count = len(_gaps_ns(summary))
+    gap_count = len(summary.no_data)
     gaps = f", with {plural(gap_count, 'gap')}" if gap_count else ""
     lines = [
         f"in {length}{gaps}. {members} {leader} {writes}",
@@ -165,24 +165,12 @@ def _overlap_ns(session: RecordedPart, since_ns: int, until_ns: int | None) -> i
     return max(0, min(until_ns or session.until_ns, session.until_ns) - max(since_ns, session.since_ns))
 
 
-def _no_data_ns(summary: RangeSummary) -> list[int]:
-    lengths_ns = (
-        _overlap_ns(session, span.since_ns, span.until_ns)
-        for session in summary.sessions
-        for span in session.end.blind_spans
-    )
-    return list(filter(None, lengths_ns))
+def _observed_ns(summary: RecordedSessions) -> int:
+    missing_ns = sum(_overlap_ns(session, *period) for session in summary.sessions for period in summary.no_data)
+    return sum(session.until_ns - session.since_ns for session in summary.sessions) - missing_ns
 
 
-def _gaps_ns(summary: RangeSummary) -> list[int]:
-    return [gap.until_ns - gap.since_ns for gap in summary.missing] + _no_data_ns(summary)
-
-
-def _observed_ns(summary: RangeSummary) -> int:
-    return sum(session.until_ns - session.since_ns for session in summary.sessions) - sum(_no_data_ns(summary))
-
-
-def _unknown_ns(summary: RangeSummary, known_ns: int) -> int:
+def _unknown_ns(summary: RecordedSessions, known_ns: int) -> int:
     """Return how much of the monitored time had no data. `known_ns` is the time that had data.
 
     The result is 0 if some data arrived, and the wait for each recording session's first messages could explain all the
@@ -194,14 +182,14 @@ def _unknown_ns(summary: RangeSummary, known_ns: int) -> int:
     return unknown_ns if unknown_ns > wait_ns or not known_ns else 0
 
 
-def _period_text(summary: RangeSummary, length: str) -> str:
-    if not (gaps_ns := _gaps_ns(summary)):
-        return f"{length}, without gaps."
-    missing = age_text(max(NS, sum(gaps_ns)))
-    return f"{length}. Nothing is known about another {missing}, in {plural(len(gaps_ns), 'gap')}."
+def _period_text(summary: RecordedSessions, length: str) -> str:
+    if not summary.no_data:
+        return f"{length}."
+    missing = total_length_text(summary.no_data)
+    return f"{length}. Nothing is known about another {missing}, in {plural(len(summary.no_data), 'gap')}."
 
 
-def _reachable_ns(summary: RangeSummary, nodes: Sequence[str]) -> Counter[str]:
+def _reachable_ns(summary: RecordedSessions, nodes: Sequence[str]) -> Counter[str]:
     """Return the total time for which each node was known to be reachable."""
     known_ns = Counter[str]()
     for session in summary.sessions:
@@ -212,7 +200,7 @@ def _reachable_ns(summary: RangeSummary, nodes: Sequence[str]) -> Counter[str]:
     return known_ns
 
 
-def _members_text(summary: RangeSummary) -> str:
+def _members_text(summary: RecordedSessions) -> str:
     nodes = sorted_names({node for session in summary.sessions for node in session.end.members})
     known_ns = _reachable_ns(summary, nodes)
     seen_nodes = [node for node in nodes if known_ns[node]]
@@ -220,7 +208,7 @@ def _members_text(summary: RangeSummary) -> str:
 
     sentences = []
     if steady_nodes := [node for node in seen_nodes if not unknown_ns[node]]:
-        when = "whenever observed" if _gaps_ns(summary) else "throughout"  # nothing is known about the gaps
+        when = "whenever observed" if summary.no_data else "throughout"  # nothing is known about the gaps
         sentences.append(f"{members_text(steady_nodes)} took part {when}.")
     if partly_seen_nodes := [node for node in seen_nodes if unknown_ns[node]]:
         longest = age_text(max(unknown_ns.values()))
@@ -234,7 +222,7 @@ def _members_text(summary: RangeSummary) -> str:
     return " ".join(sentences)
 
 
-def _leader_text(summary: RangeSummary) -> str:
+def _leader_text(summary: RecordedSessions) -> str:
     spans = []
     known_ns = 0
     for session in summary.sessions:
@@ -260,7 +248,7 @@ def _leader_text(summary: RangeSummary) -> str:
     return f"{text} For {age_text(unknown_ns)}, the leader is unknown." if unknown_ns else text
 
 
-def _writes_text(summary: RangeSummary) -> str:
+def _writes_text(summary: RecordedSessions) -> str:
     advances = (advance for session in summary.sessions for advance in session.end.writes.advances)
     last_ns = max((advance.at_ns for advance in advances if advance.at_ns > summary.sessions[0].since_ns), default=None)
     if last_ns is None:
@@ -322,7 +310,7 @@ def _limits_text(measured: Sequence[MeasurementSummary]) -> str:
     return f"Above the limit at times, without causing an incident: {names_text(excesses)}.{others}"
 
 
-def _unmeasured_text(summary: RangeSummary, curves: Sequence[Curves], missing: Sequence[str]) -> str:
+def _unmeasured_text(summary: RecordedSessions, curves: Sequence[Curves], missing: Sequence[str]) -> str:
     measured_nodes: set[str] = set()
     for graph in curves:
         if graph.keys[0] in GRAPHS:

@@ -13,10 +13,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.export import report_summary
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_charts import Curves
-from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
+from helios_desktop.core.export.report_sessions import RecordedPart, RecordedSessions, collect_sessions
 from helios_desktop.core.graphs.query import recorded_runs, series_of
 from helios_desktop.core.journal.copying import TimeSlice, split_at_holes, time_slices
 from helios_desktop.core.journal.files import opened
@@ -29,6 +28,8 @@ from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.recordings.reprocess import slice_start
 from helios_desktop.core.recordings.seek import all_roles
+from helios_desktop.core.timeline.range_summary import RangeSummary, summarize_range
+from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 from helios_protocol.timestamps import EpochNs
 
 MAX_INCIDENT_EVENTS: Final = 10_000
@@ -46,13 +47,17 @@ class RecordedRange:
         reader: The file, which is open only within the `with` block.
         manifest: The description of the whole file.
         span: Start and exclusive end of the range. It is at least 1 ns long, even if nothing was recorded.
-        summary: The sessions, gaps and incidents in the range.
+        timeline: The timeline of the whole file.
+        summary: The ranked incidents and the gaps in the range.
+        history: The sessions in the range.
     """
 
     reader: JournalReader
     manifest: Manifest
     span: RangeNs
+    timeline: Timeline
     summary: RangeSummary
+    history: RecordedSessions
 
     def fill(self, curves: Sequence[Curves], job: Job) -> None:
         """Load the range's samples into `curves`. This blocks, and must be called inside the `read_range` context.
@@ -90,11 +95,14 @@ def read_range(source: Path, since_ns: EpochNs | None, until_ns: EpochNs | None,
     with opened(source) as reader, reader.snapshot():
         manifest = compute_manifest(reader)
         span = _recorded_range(manifest, since_ns, until_ns)
-        missing = tuple(gap for gap in manifest.gaps if gap.since_ns < span[1] and gap.until_ns > span[0])
         parts = [part for whole in time_slices(reader, TimeWindow(*span)) for part in split_at_holes(reader, whole)]
         sessions = [_read_session(reader, part, span, is_last=part is parts[-1], job=job) for part in parts]
         job.update(_SESSIONS_SHARE)
-        yield RecordedRange(reader, manifest, span, report_summary.summarize_range(sessions, missing))
+
+        timeline = read_timeline(reader)
+        summary = summarize_range(timeline, [session.end for session in sessions], span)
+        history = collect_sessions(sessions, summary.no_data)
+        yield RecordedRange(reader, manifest, span, timeline=timeline, summary=summary, history=history)
 
 
 def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | None) -> RangeNs:

@@ -1,4 +1,4 @@
-"""Summary of the recording sessions and incidents within a report's time range."""
+"""The recording sessions within a report's time range, and the incidents as each session last saw them."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -8,9 +8,9 @@ from typing import NamedTuple
 from helios_desktop.core.cluster.incidents.grouping import open_incident_events
 from helios_desktop.core.cluster.incidents.rows import IncidentRow, final_rows, incident_rows, open_rows
 from helios_desktop.core.cluster.state import ClusterState, RoleSpan
-from helios_desktop.core.journal.gaps import RecordingGap
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.times import RangeNs
 from helios_protocol.timestamps import EpochNs
 
 
@@ -53,17 +53,17 @@ class ReportedIncident(NamedTuple):
 
 
 @dataclass(frozen=True)
-class RangeSummary:
+class RecordedSessions:
     """The sessions, gaps and incidents in a time range.
 
     Attributes:
         sessions: The contiguous parts of the recording, oldest first.
-        missing: The periods that were not recorded.
+        no_data: The periods in which nothing is known, from `RangeSummary.no_data`.
         incidents: The incidents, oldest first.
     """
 
     sessions: Sequence[RecordedPart]
-    missing: Sequence[RecordingGap]
+    no_data: Sequence[RangeNs]
     incidents: Sequence[ReportedIncident]
 
     @property
@@ -77,13 +77,8 @@ class RangeSummary:
         return self.sessions[-1].end if self.sessions else ClusterState()
 
 
-def summarize_range(sessions: Sequence[RecordedPart], missing: Sequence[RecordingGap]) -> RangeSummary:
-    """Summarize a time range, grouping its events into incidents. Performs no I/O.
-
-    Args:
-        sessions: The contiguous parts of the recording in the range, oldest first.
-        missing: The periods that were not recorded, which become `RangeSummary.missing`.
-    """
+def collect_sessions(sessions: Sequence[RecordedPart], no_data: Sequence[RangeNs]) -> RecordedSessions:
+    """Group the sessions' events into incidents. Performs no I/O."""
     found: dict[tuple[str, int], ReportedIncident] = {}
     for session in sessions:
         later = final_rows(session.end)
@@ -91,4 +86,4 @@ def summarize_range(sessions: Sequence[RecordedPart], missing: Sequence[Recordin
             later += (row for row in open_rows(session.end, session.until_ns) if row.incident.over_ns is None)
         for row in incident_rows(chain(open_incident_events(session.begin), session.events), later):
             found[row.incident.key] = ReportedIncident(row, session)
-    return RangeSummary(sessions, missing, sorted(found.values(), key=lambda row: row.incident.since_ns))
+    return RecordedSessions(sessions, no_data, sorted(found.values(), key=lambda row: row.incident.since_ns))

@@ -11,30 +11,31 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.incidents.faults import covered_ns
 from helios_desktop.core.cluster.incidents.rows import can_affect_writes
 from helios_desktop.core.cluster.incidents.title import parts_of, phrase
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.event import sanitize_line
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import TimeFormatter, age_text, count_text, duration_range_text
+from helios_desktop.core.model.formatting import (
+    TimeFormatter,
+    Zone,
+    count_text,
+    duration_range_text,
+    total_length_text,
+)
 from helios_desktop.core.model.health import ClusterHealth, Health, Writes
-from helios_desktop.core.model.incident import NOTICEABLE_S, Certainty, EndReason, Fault, Incident, Outage, nodes_of
+from helios_desktop.core.model.incident import NOTICEABLE_S, Certainty, EndReason, Incident, Outage, nodes_of
 from helios_desktop.core.model.text_utils import as_sentence, capitalized, members_text
-from helios_desktop.core.model.times import RangeNs
-from helios_desktop.core.timeline.derived_rows import SHORTEST_GAP_NS
 from helios_desktop.core.timeline.fault_rows import missing_voters
 from helios_desktop.core.timeline.historical_health import (
-    NO_DATA_TYPES,
     fault_phrases,
-    health_caveats,
     is_fault_or_outage,
 )
 from helios_desktop.core.timeline.incident_description import IncidentDescription, describe_incident
+from helios_desktop.core.timeline.range_summary import RangeSummary, RankedIncident
 from helios_desktop.core.timeline.row import Row
-from helios_desktop.core.timeline.timeline import Timeline
 from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
@@ -46,7 +47,7 @@ _DATA_TITLES: Final = {
     "split_brain": "Writes may have been lost",
     "data_differs": "Data differed between members",
 }
-"""Summary titles for data integrity faults, most severe first. They take precedence over a title about an outage."""
+"""Titles for faults that endanger data. Other such faults keep their incident's title."""
 
 
 class ExportSummary(NamedTuple):
@@ -61,95 +62,99 @@ class ExportSummary(NamedTuple):
     paragraphs: dict[str, str]
 
 
-_NOT_ANALYZED: Final = ExportSummary(
-    "The recording was not analyzed", {"Impact on writes": "Unknown. To find out, run the command with --reanalyze."}
-)
-
-
 def build_summary(
-    timeline: Timeline,
-    states: Sequence[ClusterState],
-    span: RangeNs,
-    zone: tzinfo | None,
-    about: tuple[str, int] | None = None,
+    summary: RangeSummary, notes: Sequence[Note], zone: tzinfo | None, about: tuple[str, int] | None = None
 ) -> ExportSummary:
-    """Summarize a time range. Incidents that overlap the range are included in full.
+    """Format the summary of a time range.
 
     Args:
-        timeline: The cluster's timeline.
-        states: The last state of each session in the range, oldest first.
-        span: The start and exclusive end of the range.
+        summary: The incidents and gaps.
+        notes: The user's notes in the range.
         zone: The time zone, or None for local time.
-        about: The `Incident.key` of the incident to use for the title, or None for the most important one.
+        about: The `Incident.key` of the incident to use for the title, or None for the worst one.
     """
-    if timeline.lacks_events():
-        return _NOT_ANALYZED
+    title = summary_title(summary, about)
+    if not summary.is_analyzed:
+        return ExportSummary(title, {"Impact on writes": "Unknown. To find out, run the command with --reanalyze."})
 
-    builder = _SummaryBuilder(timeline, states, span, zone, about)
+    builder = _SummaryBuilder(summary, zone, about)
     sentences = {
         "Impact on writes": builder.impact(),
         "Cause": builder.causes(),
         "At the end": builder.ending(),
-        "Notes": builder.notes(),
+        "Notes": builder.notes([note for note in notes if note.text]),
     }
     paragraphs = {label: " ".join(filter(None, texts)) for label, texts in sentences.items()}
-    return ExportSummary(builder.title(), {label: text for label, text in paragraphs.items() if text})
+    return ExportSummary(title, {label: text for label, text in paragraphs.items() if text})
 
 
-def importance(incident: Incident) -> tuple[int, tuple[bool, int], Severity, bool]:
-    """Return a sort key that ranks incidents by data loss risk, then worst outage, then severity."""
-    weight = max((outage.weight for outage in incident.outages if outage.is_harmful), default=(False, -1))
-    was_down = any(fault.is_proved_stop for fault in incident.faults)  # only a notice if detected retrospectively
-    return max(map(_data_risk, incident.faults)), weight, incident.severity, was_down
+def summary_title(summary: RangeSummary, about: tuple[str, int] | None = None) -> str:
+    """Return the headline of a time range, without a full stop. `about` is as in `build_summary`."""
+    if not summary.is_analyzed:
+        return "The recording was not analyzed"
+
+    requested = [ranked for ranked in summary.incidents if ranked.incident.key == about]
+    if main := next(iter(requested), summary.worst):
+        # A data gap may hide a longer outage than any that was observed.
+        caveat = f"; no data for {total_length_text(summary.no_data)}" if summary.no_data else ""
+        return _worst_effect(main, requested or summary.incidents, summary.end) + caveat
+
+    if not any(state.members for state in summary.states):
+        return "No data"
+    if not any(state.leaderships for state in summary.states):
+        return "No leader was reported"
+    all_clear = f"No faults; {count_text(len(summary.incidents), 'notice')}" if summary.incidents else "No incidents"
+    return next(summary_caveats(summary), all_clear)
 
 
-def times_without_data(periods: Sequence[Row], states: Sequence[ClusterState], span: RangeNs) -> list[RangeNs]:
-    """Return the (start, end) of each data gap in a time range, sorted by time.
+def summary_caveats(summary: RangeSummary) -> Iterator[str]:
+    """Yield the reasons why a range without faults may not have been healthy, such as `No data for 5 min`."""
+    if summary.no_data:
+        yield f"No data for {total_length_text(summary.no_data)}"
+    elif summary.gaps:
+        yield f"The data has {count_text(len(summary.gaps), 'gap')}"
+    if count := summary.latency_spikes:
+        yield f"Latency rose sharply {'once' if count == 1 else count_text(count, 'time')}"
 
-    During a gap, either nothing was recorded or no server reported. Gaps can overlap. Very short gaps are omitted.
 
-    Args:
-        periods: Timeline rows that have a duration. Only the rows about missing data are used.
-        states: The last state of each session, which lists the times when no server reported.
-        span: The time range, to which the gaps are clipped.
-    """
-    gaps = [(row.at_ns, row.until_ns) for row in periods if row.type in NO_DATA_TYPES]
-    for state in states:
-        silences = ((no_data.since_ns, no_data.until_ns or state.now_ns) for no_data in state.blind_spans)
-        gaps += ((since_ns, until_ns) for since_ns, until_ns in silences if until_ns - since_ns >= SHORTEST_GAP_NS)
+def _worst_effect(main: RankedIncident, incidents: Sequence[RankedIncident], end: ClusterState) -> str:
+    fault = main.data_fault
+    if fault is not None and fault.cause in _DATA_TITLES:
+        return "Data may have been lost" if fault.is_probable else _DATA_TITLES[fault.cause]
 
-    overlaps = ((max(since_ns, span[0]), min(until_ns, span[1])) for since_ns, until_ns in gaps)
-    return sorted({(since_ns, until_ns) for since_ns, until_ns in overlaps if until_ns - since_ns >= NS})
+    if fault is None and main.outage is not None:
+        outages = [outage for ranked in incidents for outage in ranked.outages]
+        unlisted_count = sum(ranked.incident.unlisted_outages for ranked in incidents)
+        return _effect(main.outage) + main.outage.for_text + main.outage.among(outages, unlisted_count)
+
+    description = _describe(main, end, None)
+    title = f"{description.title} {description.duration}".rstrip()
+    return title if len(incidents) == 1 else f"{title} (one of {count_text(len(incidents))} incidents)"
+
+
+def _describe(ranked: RankedIncident, end: ClusterState, zone: Zone) -> IncidentDescription:
+    return describe_incident(ranked.incident, replace(end, open_incidents=()), zone, ranked.last_ns)
+
+
+def _effect(outage: Outage) -> str:
+    return capitalized(outage.past_effect if outage.is_harmful else outage.effect, *outage.observed)
 
 
 class _SummaryBuilder:
-    """Builder for the sections of an `ExportSummary`. Takes the same arguments as `build_summary`."""
+    """Builder for the paragraphs of an `ExportSummary`."""
 
-    def __init__(
-        self,
-        timeline: Timeline,
-        states: Sequence[ClusterState],
-        span: RangeNs,
-        zone: tzinfo | None,
-        about: tuple[str, int] | None,
-    ) -> None:
-        self._states = states
-        self._end = states[-1] if states else ClusterState()
+    def __init__(self, summary: RangeSummary, zone: tzinfo | None, about: tuple[str, int] | None) -> None:
+        span = summary.span
+        self._summary = summary
+        self._end = summary.end
         self._end_ns = span[1]
         self._within = EventFilter(since_ns=span[0], until_ns=span[1])
+        self._gaps = summary.no_data
 
-        all_rows = timeline.incident_rows()
-        incidents = {row.incident.key: row.incident for row in all_rows if row.incident and row.overlaps(self._within)}
-        self._rows = [row for row in all_rows if row.incident and row.incident.key in incidents]
-        self._incidents = sorted(
-            incidents.values(), key=lambda incident: (incident.key == about, importance(incident)), reverse=True
-        )
-        self._subjects = self._incidents[:1] if about in incidents else self._incidents  # used for the title
-
-        periods = timeline.periods()
-        self._gaps = times_without_data(periods, states, span)
-        self._doubts = health_caveats(periods, self._within)
-        self._notes = [note for note in timeline.notes() if note.text]
+        self._by_key = {ranked.incident.key: ranked for ranked in summary.incidents}
+        self._rows = sorted((row for ranked in summary.incidents for row in ranked.rows), key=attrgetter("position"))
+        incidents = (ranked.incident for ranked in summary.incidents)
+        self._incidents = sorted(incidents, key=lambda incident: incident.key != about)
 
         times_ns = [*span, *(row.at_ns for row in self._rows), *(row.until_ns for row in self._rows)]
         self._clock = TimeFormatter(zone, min(times_ns), max(times_ns))
@@ -157,47 +162,8 @@ class _SummaryBuilder:
     def _time(self, at_ns: int) -> str:
         return self._clock.time(at_ns, digits=0)
 
-    def _rows_of(self, *incidents: Incident) -> list[Row]:
-        keys = {incident.key for incident in incidents}
-        return [row for row in self._rows if row.incident and row.incident.key in keys]
-
     def _description(self, incident: Incident) -> IncidentDescription:
-        last_ns = max(row.until_ns for row in self._rows_of(incident))
-        past_state = replace(self._end, open_incidents=())
-        return describe_incident(incident, past_state, self._clock.zone, last_ns)
-
-    # --- Title --------------------------------------------------------------------------------------------------------
-
-    def title(self) -> str:
-        if self._incidents:
-            # A data gap may hide a longer outage than any that was observed.
-            caveat = f"; no data for {age_text(covered_ns(self._gaps))}" if self._gaps else ""
-            return self._worst_effect() + caveat
-        if not any(state.members for state in self._states):
-            return "No data"
-        if not any(state.leaderships for state in self._states):
-            return "No leader was reported"
-        return self._doubts[0] if self._doubts else "No incidents"
-
-    def _worst_effect(self) -> str:
-        main = self._subjects[0]
-        fault = max(main.faults, key=_data_risk)
-        if _data_risk(fault):
-            return "Data may have been lost" if fault.is_probable else _DATA_TITLES[fault.cause]
-
-        outages = [row.outage for row in self._rows_of(*self._subjects) if row.outage]
-        harmful_outages = [outage for outage in outages if outage.is_harmful]
-        if harmful_outages:
-            outage = max(harmful_outages, key=attrgetter("weight"))
-            unlisted_count = sum(incident.unlisted_outages for incident in self._subjects)
-            return self._effect(outage) + outage.for_text + outage.among(outages, unlisted_count)
-
-        description = self._description(main)
-        title = f"{description.title} {description.duration}".rstrip()
-        return title if len(self._subjects) == 1 else f"{title} (one of {count_text(len(self._subjects))} incidents)"
-
-    def _effect(self, outage: Outage) -> str:
-        return capitalized(outage.past_effect if outage.is_harmful else outage.effect, *outage.observed)
+        return _describe(self._by_key[incident.key], self._end, self._clock.zone)
 
     # --- Impact -------------------------------------------------------------------------------------------------------
 
@@ -214,9 +180,9 @@ class _SummaryBuilder:
             idle_count = sum(can_affect_writes(incident) and not incident.wrote for incident in self._incidents)
             if idle_count:
                 yield f"It is unknown whether writes worked during {count_text(idle_count)} of the incidents."
-        elif any(state.leaderships for state in self._states):
+        elif any(state.leaderships for state in self._summary.states):
             yield "No interruption was recorded."
-            yield from (f"{doubt}." for doubt in self._doubts[1:])  # the first is the title
+            yield from (f"{doubt}." for doubt in list(summary_caveats(self._summary))[1:])  # the first is the title
         else:
             yield f"Unknown: no {self._end.server} reported a leader in this range."
 
@@ -225,7 +191,7 @@ class _SummaryBuilder:
         if self._gaps:
             last_ns = max(until_ns for _since_ns, until_ns in self._gaps)
             period = f"between {self._time(self._gaps[0][0])} and {self._time(last_ns)}"
-            yield f"There is no data for {age_text(covered_ns(self._gaps))} {period}."
+            yield f"There is no data for {total_length_text(self._gaps)} {period}."
 
     def _interruptions(self, outages: Sequence[Outage]) -> Iterator[str]:
         ranking = sorted(outages, key=attrgetter("is_harmful", "weight"), reverse=True)
@@ -248,7 +214,7 @@ class _SummaryBuilder:
             yield f"Without reports from {names or 'the others'}, it is unknown whether the rest could write."
 
     def _interruption(self, outage: Outage) -> str:
-        effect = self._effect(outage) + (outage.for_text or " for an unknown time")
+        effect = _effect(outage) + (outage.for_text or " for an unknown time")
         earliest = self._time(outage.began_ns.earliest)
         latest = self._time(outage.began_ns.latest)
         since = f"about {latest}" if outage.is_begin_seen else f"{latest} or earlier"
@@ -287,7 +253,7 @@ class _SummaryBuilder:
         first fault listed, which may have started later.
         """
         since = self._time(incident.since_ns)
-        until = self._time(max(row.until_ns for row in self._rows_of(incident)))
+        until = self._time(self._by_key[incident.key].last_ns)
         return since if since == until else f"{since} to {until}"
 
     def _lost_quorum(self, incident: Incident) -> str:
@@ -295,7 +261,7 @@ class _SummaryBuilder:
 
         Returns "" if the incident's worst outage is not known to be due to a loss of quorum.
         """
-        nodes_by_outage = {row.outage: row.nodes for row in self._rows_of(incident) if row.outage}
+        nodes_by_outage = {row.outage: row.nodes for row in self._by_key[incident.key].rows if row.outage}
         outage = max(nodes_by_outage, key=attrgetter("weight"), default=None)
         if outage is None or outage.certainty is Certainty.LOCAL:
             return ""
@@ -374,21 +340,11 @@ class _SummaryBuilder:
         if len(ends_ns) == len(rows):
             yield f"That was over by {self._time(max(ends_ns))}, after this range."
 
-    def notes(self) -> Iterator[str]:
-        notes = [note for note in self._notes if self._within.overlaps(note.at_ns, note.until_ns or note.at_ns)]
+    def notes(self, notes: Sequence[Note]) -> Iterator[str]:
         texts = [f"{self._time(note.at_ns)} {sanitize_line(note.text)}" for note in notes[:_MAX_NOTES]]
         if len(notes) > _MAX_NOTES:
             texts.append(f"and {count_text(len(notes) - _MAX_NOTES)} more")
         yield " · ".join(texts)
-
-
-def _data_risk(fault: Fault) -> int:
-    """Rank a fault by its risk to data integrity. Higher is worse, and 0 means no risk.
-
-    Data loss on a single member ranks as 0, because it is recoverable.
-    """
-    is_about_data = fault.cause in _DATA_TITLES and not (fault.cause == "data_lost" and fault.node)
-    return len(_DATA_TITLES) - list(_DATA_TITLES).index(fault.cause) if is_about_data else 0
 
 
 def _is_certain(outage: Outage) -> bool:

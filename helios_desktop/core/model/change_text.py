@@ -17,7 +17,7 @@ from helios_desktop.core.model.event import (
     summary,
 )
 from helios_desktop.core.model.event_types import EVENT_TYPES, OTHER_CLUSTER
-from helios_desktop.core.model.formatting import age_text, duration_text, latency_text, size_text
+from helios_desktop.core.model.formatting import age_text, latency_text, length_text, size_text
 from helios_desktop.core.model.text_utils import as_sentence
 from helios_protocol.messages import Malformed, PeerChange, Snapshot, StateChange, Unknown
 from helios_protocol.timestamps import NS
@@ -93,7 +93,7 @@ def _describe_connection_event(event: Event, subject: str) -> tuple[str, str] | 
             reason = _LEADING_ADDRESS.sub("", reason)
             return f"Helios Desktop could not connect to {subject}.", as_sentence(reason) if reason else ""
         case "gap", Gap(cause="disconnected", until_ns=int(until_ns), since_ns=since_ns):
-            return f"Helios Desktop reconnected to {subject}", f"after {duration_text(until_ns - since_ns)}"
+            return f"Helios Desktop reconnected to {subject}", f"after {length_text(since_ns, until_ns)}"
         case "connection_slow", ConnectionEvent(detail=detail):
             return f"Messages from {subject} arrive late:", detail
         case _, Unknown(raw=raw):

@@ -11,7 +11,13 @@ import msgspec
 from msgspec import Struct
 
 from helios_desktop.core.model.event_types import Severity, severity_of
-from helios_desktop.core.model.formatting import age_text, duration_text, latency_text, plain_numbers, two_digits
+from helios_desktop.core.model.formatting import (
+    age_text,
+    latency_text,
+    length_text,
+    plain_numbers,
+    two_digits,
+)
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.message_summaries import message_summary
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, ClockChange, Observation, Phase
@@ -120,7 +126,7 @@ class Gap(Struct, frozen=True, gc=False):
     lost: int | None = None
 
     def summary(self, event_type: str) -> str:
-        """Return a line like `no connection for 12.4 s` or `3 messages dropped within 12.4 s`.
+        """Return a line like `no connection for 12 s` or `3 messages dropped within 12 s`.
 
         Args:
             event_type: "gap" or "subscription". For "subscription", the line instead says which topic was turned on or
@@ -128,18 +134,25 @@ class Gap(Struct, frozen=True, gc=False):
         """
         if event_type == "subscription" and self.topic is not None:
             return f"Subscription turned {'off' if self.until_ns is None else 'on'}: {SUBSCRIPTIONS[self.topic].name}"
-        length = "" if self.until_ns is None else duration_text(self.until_ns - self.since_ns)
-        duration = f" for {length}" if length else ""
+        length = "" if self.until_ns is None else length_text(self.since_ns, self.until_ns)
+        if self.cause == "lost":
+            return f"{self.reason} within {length or 'an unknown time'}"
+        text = f"{self.reason} for {length}" if length else self.reason
+        return f"{text}, no messages missed" if self.lost == 0 else text
+
+    @property
+    def reason(self) -> str:
+        """The cause as a clause, such as `no connection`."""
         if self.cause == "disconnected":
-            return f"no connection{duration}" + (", no messages missed" if self.lost == 0 else "")
+            return "no connection"
         if self.cause == "unwatched":
-            return f"no present member was watched{duration}"
+            return "no present member was watched"
         if self.cause == "lost":
             count = "at least 1 message" if self.lost is None else plural(self.lost, "message")
-            return f"{count} dropped within {length or 'an unknown time'}"
+            return f"{count} dropped"
         if self.cause == "topic_off":
-            return f"{self.topic.value if self.topic else 'topic'} was turned off{duration}"
-        return f"{self.cause}{duration}"
+            return f"{self.topic.value if self.topic else 'topic'} was turned off"
+        return self.cause
 
     def record(self) -> dict[str, object]:
         """Return a JSON object with `reported_by`, `cause`, `topic`, `lost`, and `since` and `until` in RFC 3339."""
@@ -408,7 +421,7 @@ class LatencyRise(Struct, frozen=True, gc=False):
             "peak_ms": self.peak_ms,
             "usual_ms": self.usual_ms,
             "since": timestamp_or_none(self.since_ns),
-            "until": timestamp_or_none(self.until_ns),
+            "until": timestamp_or_none(self.until_ns if self.is_end_seen else None),
         }
 
 
@@ -423,7 +436,7 @@ class MonitorSuspended(Struct, frozen=True, gc=False):
 
     def summary(self, _event_type: str) -> str:
         """Return a line like `Helios Desktop was suspended for 12.4 s`."""
-        return f"Helios Desktop was suspended for {duration_text(self.until_ns - self.since_ns)}"
+        return f"Helios Desktop was suspended for {length_text(self.since_ns, self.until_ns)}"
 
     def record(self) -> dict[str, object]:
         """Return a JSON object with `since` and `until` in RFC 3339."""

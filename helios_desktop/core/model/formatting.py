@@ -8,7 +8,7 @@ See `timestamps.py` for RFC 3339 timestamps and Go durations.
 
 import math
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import UTC, datetime, timedelta, tzinfo
 from enum import StrEnum
 from typing import Final
@@ -218,9 +218,16 @@ def length_text(since_ns: EpochNs, until_ns: EpochNs) -> str:
     If the times are at least a second apart, both are first truncated to whole seconds, as they are for display. The
     duration then matches the displayed times: 10:31:00.9 to 10:31:02.1 gives `2 s`.
     """
-    if until_ns - since_ns < NS:
-        return duration_text(until_ns - since_ns)
-    return age_text((until_ns // NS - since_ns // NS) * NS)
+    return total_length_text([(since_ns, until_ns)])
+
+
+def total_length_text(periods: Sequence[tuple[EpochNs, EpochNs]]) -> str:
+    """Format the total duration of `(start, end)` periods that do not overlap, rounding each as in `length_text`."""
+    exact_ns = sum(until_ns - since_ns for since_ns, until_ns in periods)
+    if exact_ns < NS:
+        return duration_text(exact_ns)
+    seconds = sum(until_ns // NS - since_ns // NS for since_ns, until_ns in periods)
+    return age_text(max(1, seconds) * NS)
 
 
 def duration_text(duration_ns: float) -> str:

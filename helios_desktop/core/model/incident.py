@@ -40,7 +40,8 @@ KEPT_RUNNING_CLUE: Final = "kept_running"
 REPORTED_STOP_CLUE: Final = "stopped:reported"
 FAILED_CLUE: Final = "slow_writes:failed"
 _UNKNOWN_DURATION: Final = "unknown duration"
-_DATA_CAUSES: Final = frozenset({"data_lost", "split_brain", "data_differs", "minority_commits"})
+_DATA_CAUSES: Final = ("minority_commits", "data_differs", "split_brain", "data_lost")
+"""Causes that endanger data, least severe first."""
 _WRITE_CAUSES: Final = frozenset({"no_leader", "no_space", "writes_stopped"})
 """Causes for which the title of an ongoing incident already says that the cluster cannot write."""
 _CAUSE_LABELS: Final = {
@@ -83,6 +84,7 @@ class Outage(Struct, frozen=True, gc=False):
         unobserved: For an unconfirmed outage, the remaining voters.
         was_busy_before: Whether clients were writing right up to the outage. If so, the outage is measured from the
             last write before it to the first write after it.
+        is_end_missed: Whether `ended_ns` is only the time at which monitoring stopped or resumed.
     """
 
     began_ns: TimeBounds
@@ -99,6 +101,7 @@ class Outage(Struct, frozen=True, gc=False):
     observed: tuple[str, ...] = ()
     unobserved: tuple[str, ...] = ()
     was_busy_before: bool = False
+    is_end_missed: bool = False
 
     @property
     def is_proved(self) -> bool:
@@ -143,7 +146,7 @@ class Outage(Struct, frozen=True, gc=False):
         Having an end time is not enough: if a recording or log stops during an outage, the last observation is used as
         its end.
         """
-        return self.ended_ns is not None and (self.is_begin_seen or self.ended_ns > self.lasted_until_ns)
+        return self.ended_ns is not None and not self.is_end_missed
 
     @property
     def observed_text(self) -> str:
@@ -183,8 +186,8 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def longest_ns(self) -> int | None:
-        """The outage's maximum duration, or None if it is ongoing or its start was not observed."""
-        if self.ended_ns is None or not self.is_begin_seen:
+        """The outage's maximum duration, or None if it is ongoing or either end was not observed."""
+        if self.ended_ns is None or self.is_end_missed or not self.is_begin_seen:
             return None
         return max(self.shortest_ns, self.ended_ns - self.began_ns.earliest + self.earlier_ns)
 
@@ -219,12 +222,12 @@ class Outage(Struct, frozen=True, gc=False):
     def record(self) -> dict[str, object]:
         """Return a JSON object with the outage's times, its duration range in seconds and whether it is confirmed.
 
-        The times are the earliest possible start and the latest possible end in RFC 3339. The end is None until the
-        outage is over.
+        The times are the earliest possible start and the latest possible end in RFC 3339. The end is None unless it was
+        observed.
         """
         return {
             "since": timestamp_or_none(self.began_ns.earliest),
-            "until": timestamp_or_none(self.ended_ns),
+            "until": timestamp_or_none(self.ended_ns if self.is_end_seen else None),
             "outage_s": self.range_s,
             "proved": self.is_proved,
         }
@@ -315,6 +318,14 @@ def count_interruptions(outages: Sequence[Outage]) -> int:
     """
     certain_count = sum(outage.has_minimum or outage.is_lasting for outage in outages)
     return certain_count or len(outages)
+
+
+def leading_outage(outages: Iterable[Outage]) -> Outage | None:
+    """Return the worst of an incident's outages, or None if they are too short in total to lead its title."""
+    harmful_outages = [outage for outage in outages if outage.is_harmful]
+    if sum(outage.shortest_ns for outage in harmful_outages) < NOTICEABLE_S * NS:
+        return None
+    return max(harmful_outages, key=lambda outage: outage.weight)
 
 
 class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
@@ -459,6 +470,13 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
         return is_pressing, self.severity, self.ending is EndReason.EXPIRED, (self.until_ns or 0) - self.since_ns
 
     @property
+    def data_risk(self) -> int:
+        """The risk to the cluster's data. Higher is worse. One member's loss is recoverable, and ranks as 0."""
+        if self.cause not in _DATA_CAUSES or (self.cause == "data_lost" and self.node):
+            return 0
+        return _DATA_CAUSES.index(self.cause) + 1
+
+    @property
     def is_length_unknown(self) -> bool:
         """Whether the duration is unknown, because the start was missed and the fault was over when detected.
 
@@ -481,14 +499,14 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     def record(self) -> dict[str, object]:
         """Return the fault as a JSON object, with times in RFC 3339 format.
 
-        `node_id` is None for the cluster, and `until` is None while the fault is ongoing.
+        `node_id` is None for the cluster, and `until` is None unless the end was observed.
         """
         return {
             "node_id": self.node or None,
             "cause": self.cause,
             "probable": self.is_probable,
             "since": timestamp_or_none(self.since_ns),
-            "until": timestamp_or_none(self.until_ns),
+            "until": timestamp_or_none(self.until_ns if self.is_end_seen else None),
             "detail": plain_numbers(self.detail) or None,
         }
 
@@ -648,6 +666,13 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return self.faults[0].is_begin_seen
 
     @property
+    def is_end_seen(self) -> bool:
+        """Whether the incident was seen to end. If not, `until_ns` is at most a lower bound."""
+        last_faults = {fault.node: fault for fault in self.faults}.values()
+        is_outage_over = not self.outages or self.outages[-1].is_end_seen
+        return self.over_ns is not None and is_outage_over and all(fault.is_end_seen for fault in last_faults)
+
+    @property
     def over_ns(self) -> EpochNs | None:
         """The end of the last fault or outage, in epoch nanoseconds, or None while any problem is ongoing."""
         ends_ns = [fault.until_ns for fault in self.faults] + [outage.ended_ns for outage in self.outages]
@@ -680,7 +705,10 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     @property
     def outage(self) -> Outage | None:
         """The ongoing outage if there is one, otherwise the worst by `Outage.weight`. None if there were no outages."""
-        return max(self.outages, key=lambda outage: (outage.ended_ns is None, outage.weight), default=None)
+        outage = max(self.outages, key=lambda outage: (outage.ended_ns is None, outage.weight), default=None)
+        if outage is None or outage.ended_ns is None:
+            return outage
+        return leading_outage(self.outages) or outage
 
     @property
     def worst_ns(self) -> EpochNs:
@@ -729,8 +757,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         outages = []
         for outage in self.outages:
             if outage.ended_ns is None and outage.shortest_ns:
-                # Clearing `is_begin_seen` removes the upper bound on the duration.
-                outages.append(replace(outage, ended_ns=outage.lasted_until_ns, is_begin_seen=False))
+                outages.append(replace(outage, ended_ns=outage.lasted_until_ns, is_end_missed=True))
             else:
                 outages.append(outage)
         return replace(self, is_closed=True, faults=tuple(faults), outages=tuple(outages))
@@ -811,16 +838,16 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         An outage only opens the summary if it is the incident's most severe effect. A risk of data loss is more severe
         than any outage, and a possible pause does not count.
 
-        An outage that has ended must be known to have lasted a noticeable time (`NOTICEABLE_S`). An ongoing outage must
+        Outages that have ended must total a noticeable time (`leading_outage`). An ongoing outage must
         affect the whole cluster, in a critical incident whose title does not already say that the cluster cannot write.
         """
         outage = self.outage
-        is_about_data = any(fault.cause in _DATA_CAUSES for fault in self.faults)
+        is_about_data = any(fault.data_risk for fault in self.faults)
         if outage is None or not outage.is_harmful or is_about_data:
             return ""
 
         if outage.ended_ns is not None:
-            if outage.shortest_ns < NOTICEABLE_S * NS:
+            if leading_outage(self.outages) is None:
                 return ""
             _what, phrase = self.clauses("")
             return phrase
@@ -878,7 +905,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
             "cause": main.cause,
             "node_ids": list(self.nodes),
             "since": timestamp_or_none(self.since_ns),
-            "until": timestamp_or_none(self.until_ns),
+            "until": timestamp_or_none(self.until_ns if self.is_end_seen else None),
             "ending": None if ending is None else ending.value,
             "probable": main.is_probable,
             "planned": self.is_planned,

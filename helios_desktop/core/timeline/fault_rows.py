@@ -68,7 +68,7 @@ def _fault_duration(fault: Fault, incident: Incident, until_ns: int) -> str:
         return ""
 
     length = length_text(fault.since_ns, until_ns)
-    if not is_lasting and not (fault.is_begin_seen and fault.is_end_seen):
+    if not (fault.is_begin_seen and fault.is_end_seen):
         return f"> {length}"
     return f"up to {length}" if fault.is_past else length
 
@@ -184,7 +184,7 @@ def _is_during(fault: Fault, outage: Outage) -> bool:
 
 def _outage_row(key: str, outage: Outage, incident_row: IncidentRow, faults: Sequence[Fault]) -> Row:
     is_lasting = incident_row.is_open and outage.is_lasting
-    is_end_unknown = not (incident_row.is_open or outage.is_end_seen)
+    is_end_unknown = outage.is_end_missed or not (incident_row.is_open or outage.is_end_seen)
 
     concurrent_faults = [fault for fault in faults if _is_during(fault, outage)]
     causes = [fault for fault in concurrent_faults if not _is_effect(fault)]

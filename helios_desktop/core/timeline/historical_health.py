@@ -11,14 +11,11 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.history.roles import leadership_at
-from helios_desktop.core.cluster.incidents.faults import covered_ns
 from helios_desktop.core.cluster.incidents.title import parts_by_cause, phrase
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import ClusterState, assess
-from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import age_text, count_text
 from helios_desktop.core.model.health import (
     ClusterHealth,
     Finding,
@@ -118,7 +115,7 @@ def historical_health(
 
     main_row = problem_rows[0]
     so_far = " so far" if main_row.is_lasting else ""
-    duration = f"for {main_row.duration}{so_far}" if main_row.duration else ""
+    duration = f"for {main_row.duration.replace('>', 'at least')}{so_far}" if main_row.duration else ""
     return HistoricalHealth(health, duration, main_row.incident)
 
 
@@ -279,41 +276,3 @@ def _recently_ended_faults(periods: Sequence[Row], at_ns: int) -> list[Fault]:
     """Return faults that ended shortly before `at_ns` and may still show as a spike in the graphs."""
     recent_faults = (row.fault for row in periods if 0 < at_ns - row.until_ns <= _PERCENTILE_WINDOW_NS)
     return [fault for fault in recent_faults if fault and fault.cause in RULES and RULES[fault.cause].is_slowness]
-
-
-def health_caveats(rows: Iterable[Row], within: EventFilter | None = None) -> list[str]:
-    """Return reasons why a period without incidents may not have been healthy.
-
-    Each is a short message about data gaps, disconnections or latency spikes, such as "No data for 5 min".
-
-    Args:
-        rows: The timeline rows to examine, which must include all of `Timeline.periods`.
-        within: A filter that limits the time range. Its other conditions are ignored.
-    """
-    within = within or EventFilter()
-    periods = [row for row in rows if row.kind is not RowKind.STEPS and row.overlaps(within)]
-    headlines = []
-
-    unseen_ns = _time_within([row for row in periods if row.type in NO_DATA_TYPES], within)
-    if unseen_ns >= NS:
-        headlines.append(f"No data for {age_text(unseen_ns)}")
-
-    disconnections = [row for row in periods if row.type in DISCONNECTED_TYPES]
-    if disconnections:
-        down_ns = _time_within(disconnections, within)
-        duration = f", for {age_text(down_ns)}" if down_ns >= NS else ""
-        headlines.append(f"A connection was down {_times(len(disconnections))}{duration}")
-
-    if rise_count := sum(row.type == _RISE for row in periods):
-        headlines.append(f"Latency rose sharply {_times(rise_count)}")
-    return headlines
-
-
-def _time_within(rows: Iterable[Row], within: EventFilter) -> int:
-    """Return how many nanoseconds of the filter's time range the rows cover."""
-    since_ns = within.since_ns or 0
-    return covered_ns((max(row.at_ns, since_ns), min(row.until_ns, within.until_ns or row.until_ns)) for row in rows)
-
-
-def _times(count: int) -> str:
-    return "once" if count == 1 else count_text(count, "time")

@@ -122,6 +122,8 @@ class Row(Struct, frozen=True, kw_only=True):
     is_loss: bool = False
     end_ns: EpochNs | None = None
     is_end_unknown: bool = False
+    gap_reason: str = ""
+    """For a "No data" row, the cause as a clause."""
     event: int | None = None
     observer: str = ""
     incident: Incident | None = None

@@ -2,7 +2,7 @@
 
 import heapq
 from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import dropwhile, islice, takewhile
 from operator import attrgetter, itemgetter
@@ -21,6 +21,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.formatting import Zone, date_text
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.recordings.seek import run_ends, state_before
 from helios_desktop.core.timeline.derived_rows import DERIVED_ROW_TYPES, DerivedRowBuilder, note_row
 from helios_desktop.core.timeline.fault_rows import end_label
@@ -120,6 +121,8 @@ class Timeline:
         self._derived = DerivedRowBuilder(is_recorded=self._reader is not None)
         self._periodic = None if self._reader is None else PeriodicMessages(self._reader)
         self._live: LiveUpdate | None = None
+        self.recorded: tuple[Sequence[ClusterState], RangeNs] | None = None
+        """Each run's last state and the file's time range, or None for a live timeline."""
 
         self._read_until = 0  # the number of the next event to read
         self._stored_until = 0  # events below this number are read from the file
@@ -227,7 +230,12 @@ class Timeline:
     def _read_runs(self, reader: JournalReader) -> None:
         runs = reader.runs()
         finished_runs = [run for run in runs if self._live is None or run.first_event < self._live.start]
-        self._derived.set_runs(run_ends(reader, finished_runs), missing_spans(reader, runs))
+        states: Iterable[ClusterState] = run_ends(reader, finished_runs)
+        if self._live is None:
+            states = list(states)
+            first_ns, last_ns = reader.span_ns() or (0, 0)
+            self.recorded = states, (first_ns, last_ns + 1)
+        self._derived.set_runs(states, missing_spans(reader, runs))
 
         # These incidents predate the file's first event, because of trimming or retention.
         for event in open_incident_events(state_before(reader)):

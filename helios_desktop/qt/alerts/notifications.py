@@ -73,7 +73,7 @@ def notification_title(alert: Alert, cluster: str) -> str:
     if alert.until_ns is None:
         return f"{cluster}: {title}"
     span = length_text(alert.since_ns, alert.until_ns)
-    if alert.until_ns - alert.after_ns > MAX_CHECK_INTERVAL_NS:  # the exact end is unknown
+    if not alert.is_end_seen or alert.until_ns - alert.after_ns > MAX_CHECK_INTERVAL_NS:
         span = f"up to {span}"
     return f"Resolved: {cluster}: {title} ({span})"
 

@@ -62,6 +62,7 @@ def test_json_lines_begin_with_the_metadata(tmp_path: Path, many_events: list[Ev
     assert write(path, source, Format.EVENTS, event_filter=event_filter) == 250
     head, *records = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
     assert head.pop("version")
+    assert head.pop("range_summary")["incidents"] == []
     assert head == {
         "type": "meta",
         "format": "events",

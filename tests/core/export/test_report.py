@@ -87,7 +87,7 @@ def test_first_page_of_a_stopped_leader(stop_recording: Path) -> None:
     assert event_row_texts(page)[0] == "08:00:01 node-1, the leader, was probably down. · 08:00:27 · 26 s"
     assert "Start" not in section(page, "What to do").text
     assert "-S '2027-01-15 07:59 UTC' -U '2027-01-15 08:01 UTC'" in section(page, "What to do").all("code")[-1].text
-    assert page.one("footer").text.startswith("Source: 3 servers, 20 messages, 1 gap")
+    assert page.one("footer").text.startswith("Source: 3 servers, 20 messages, no gaps")
 
 
 @pytest.mark.slow
@@ -190,7 +190,7 @@ def test_report_about_one_of_two_incidents_with_long_names(tmp_path: Path) -> No
     ]
     path = record(tmp_path / "two.helios", observations, later_observations)
     page = report(path)
-    assert page.one("h1").text.endswith("(one of 2 incidents); no data for 8 min 49 s")
+    assert page.one("h1").text.endswith("(one of 2 incidents); no data for 8 min 50 s")
     title = re.compile("n3 had a slow disk.* n1 was down")
     assert [bool(title.match(article.one("h2").text)) for article in page.all("article")] == [True, True]
     with opened(path) as reader:
@@ -267,7 +267,7 @@ def test_missing_data_is_reported(tmp_path: Path) -> None:
         "08:32:00 No data. Nothing was recorded: the cluster was not being monitored. · 08:37:00 · 5 min",
         "08:37:00 node2 was leader, term 4",
     ]
-    assert len(section(page, "Data quality").all("table")[0].all("tr")) == 5
+    assert len(section(page, "Data quality").all("table")[0].all("tr")) == 3
     assert any(bar.startswith("leader, term 4, 08:37:00") for bar in lanes(page))
 
 

@@ -90,14 +90,14 @@ def test_summary_of_messages(text: str, expected: str) -> None:
             ConnectionEvent(Phase.BACKOFF, Cause.SERVER_CLOSED, "code 1006", 2, None),
             "retrying (attempt 2): closed by the server (code 1006)",
         ),
-        ("gap", Gap("node1", "disconnected", 0, 12_340_000_000), "no connection for 12.3\xa0s"),
+        ("gap", Gap("node1", "disconnected", 0, 12_340_000_000), "no connection for 12\xa0s"),
         (
             "gap",
             Gap("node1", "disconnected", 0, 12_340_000_000, lost=0),
-            "no connection for 12.3\xa0s, no messages missed",
+            "no connection for 12\xa0s, no messages missed",
         ),
-        ("gap", Gap("node1", "lost", 0, NS), "at least 1 message dropped within 1.0\xa0s"),
-        ("gap", Gap("node1", "topic_off", 0, NS, Topic.LATENCY), "latency was turned off for 1.0\xa0s"),
+        ("gap", Gap("node1", "lost", 0, NS), "at least 1 message dropped within 1\xa0s"),
+        ("gap", Gap("node1", "topic_off", 0, NS, Topic.LATENCY), "latency was turned off for 1\xa0s"),
         ("leader_change", LeaderChange(None, "node1", 5), "node1 is leader, term 5"),
         ("leader_change", LeaderChange("node1", "node2", 6), "node1 → node2, term 6"),
         (

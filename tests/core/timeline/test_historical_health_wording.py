@@ -6,14 +6,13 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
-from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.incident import Certainty, FindingSpan
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.timeline.historical_health import HistoricalHealth, health_caveats, historical_health
-from helios_desktop.core.timeline.row import Row, RowKind
+from helios_desktop.core.timeline.historical_health import HistoricalHealth, historical_health
+from helios_desktop.core.timeline.row import Row
 from tests.core.timeline.periods import fault, outage, period
 from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, three_node_driver
 
@@ -145,25 +144,6 @@ def test_idle_cluster_healthy_until_last_disconnect() -> None:
 def test_leader_ends_with_its_lane(until_ns: int, leader: str | None) -> None:
     span = LeadershipSpan(leader="node1", term=1, since_ns=0, until_ns=until_ns)
     assert health_from_rows(latest=ClusterState(now_ns=2 * until_ns, leaderships=(span,))).health.leader == leader
-
-
-def test_caveats_are_limited_to_time_range() -> None:
-    connection_loss = period("connection_lost", 10, 20)
-    rows = [
-        period("no_data", 10, 30),
-        period("monitor_suspended", 20, 40),
-        connection_loss,
-        replace(connection_loss, kind=RowKind.STEPS),
-    ]
-    rows += [period("latency_rise", 1, 5), period("latency_rise", 50, 55)]
-
-    def between(since_s: int, until_s: int) -> str:
-        return plain_numbers("; ".join(health_caveats(rows, EventFilter(since_ns=since_s * NS, until_ns=until_s * NS))))
-
-    assert plain_numbers("; ".join(health_caveats(rows))) == between(0, 60)
-    assert between(0, 60) == "No data for 30 s; A connection was down once, for 10 s; Latency rose sharply 2 times"
-    assert between(25, 26) == "No data for 1 s"
-    assert between(40, 50) == ""
 
 
 def lost_span(cause: str, node: str, since_s: int, until_s: int) -> FindingSpan:

@@ -73,7 +73,7 @@ async def test_lost_leader_keeps_position_and_values(
     assert old_leader.card.is_lost
     assert old_leader.card.cause.startswith("since")
     assert old_leader.card.values[0].text.isdigit()
-    assert old_leader.card.values[0].is_old
+    assert old_leader.card.values[0].is_old is (fault is Stop)  # a partitioned node still reports
     assert new_leader.card.state == "Leader"
     assert "since" in new_leader.card.note
     assert ("Uptime —" in old_leader.card.text) is (fault is Stop)

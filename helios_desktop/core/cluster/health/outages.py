@@ -122,8 +122,9 @@ class _OutageFacts:
             proofs_ns.append(self.old_advances[-1].after_ns)
         if self.state.outages:
             proofs_ns.append(self.state.outages[-1].lasted_until_ns)
-        # A majority keeps responding during a write stall, so `led_ns` only bounds leaderless outages.
-        if self.is_leaderless:
+        # A majority keeps responding during a write stall, so `led_ns` only bounds the loss of a leader or quorum.
+        lacks_quorum = not self.evidence.can_commit(self.leadership.leader or "")
+        if self.is_leaderless or (lacks_quorum and not was_busy_at(self.evidence, self.history.led_ns)):
             proofs_ns.append(self.history.led_ns)
         return max(proofs_ns, default=0)
 
@@ -174,7 +175,7 @@ def update_outages(
     if _is_open(outages):
         earlier = outages[:-1]
         outage = outages[-1]
-    elif facts.is_down or facts.new_term:
+    elif facts.is_down or (facts.new_term and _is_begin_seen(facts)):
         earlier = outages
         outage = _begin(facts).after(outages)
     else:
@@ -247,7 +248,8 @@ def _with_retroactive_changes(facts: _OutageFacts) -> tuple[Outage, ...]:
     """
     outages = facts.state.outages
     if _is_open(outages) and _has_ended_unseen(outages[-1], facts):
-        outages = (*outages[:-1], replace(outages[-1], ended_ns=facts.no_data_until_ns))
+        is_end_missed = facts.no_data_until_ns - outages[-1].lasted_until_ns > _MAX_UNSEEN_NS
+        outages = (*outages[:-1], replace(outages[-1], ended_ns=facts.no_data_until_ns, is_end_missed=is_end_missed))
     return outages if _is_open(outages) else with_restart_outages(facts.evidence, outages)
 
 
@@ -373,8 +375,8 @@ def _is_begin_seen(facts: _OutageFacts) -> bool:
     # A monitor that has just connected cannot know whether writes were stalled already.
     is_warming_up = facts.now_ns - facts.history.since_ns < evidence.scale_duration(WARM_UP_NS)
     may_be_older = evidence.capabilities.reports_measurements and is_warming_up and not facts.old_advances
-    # A completed election may have happened at any time during a period without data.
-    had_no_data = facts.new_term and facts.no_data_until_ns > facts.not_before_ns
+    # A completed election may have happened at any time during a gap. Only a short gap gives a useful bound.
+    had_no_data = facts.new_term and facts.no_data_until_ns - facts.not_before_ns > _MAX_UNSEEN_NS
     return bool(facts.not_before_ns) and not (may_be_older or had_no_data)
 
 

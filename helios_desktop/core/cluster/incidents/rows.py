@@ -68,11 +68,13 @@ def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False)
         until_ns = incident.over_ns or last_ns
         state = "recovering" if is_over else "ongoing"
         sign = "≈ " if is_over else ""
+        if not incident.is_begin_seen:
+            sign = "> "
     else:
         as_shown = incident.cut_off(last_ns)
         until_ns = incident.lasted_until_ns(last_ns)
-        state = "" if is_over else END_UNKNOWN
-        sign = "" if is_over and incident.is_begin_seen else "> "
+        state = "" if incident.is_end_seen else END_UNKNOWN
+        sign = "" if incident.is_end_seen and incident.is_begin_seen else "> "
 
     since_ns = incident.since_ns
     has_duration = incident.title.has_duration or not (is_over or incident.is_countdown)

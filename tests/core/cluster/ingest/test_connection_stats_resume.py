@@ -49,7 +49,7 @@ def test_resumed_connection_has_a_gap_without_lost_messages() -> None:
     assert message.type == "custom_metrics"
     assert gap.type == "gap"
     assert gap.body == Gap("node1", "disconnected", since_ns, driver.now_ns, lost=0)
-    assert summary(gap) == "no connection for 4.0\xa0s, no messages missed"
+    assert summary(gap) == "no connection for 4\xa0s, no messages missed"
     assert driver.state.gaps == (gap.body,)
     assert types(send(driver, 7, 6)) == ["custom_metrics"]
     assert driver.observer("node1").traffic.lost == 0

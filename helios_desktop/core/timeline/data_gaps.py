@@ -1,0 +1,129 @@
+"""Find the periods in which data is missing, either entirely or from one server or topic."""
+
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
+
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.formatting import length_text
+from helios_desktop.core.model.times import RangeNs
+from helios_desktop.core.timeline.derived_rows import NOT_REPORTED, SHORTEST_GAP_NS, PeriodIndex
+from helios_desktop.core.timeline.historical_health import NO_DATA_TYPES
+from helios_desktop.core.timeline.row import Row
+from helios_protocol.timestamps import EpochNs, format_timestamp
+
+_DOWNTIME_CAUSES: Final = frozenset({"stopped", "frozen", "silent"})
+"""Faults during which a node produces no events, so that being disconnected from it loses no data."""
+
+
+class DataGap(NamedTuple):
+    """A period with missing data, clipped to a time range.
+
+    Attributes:
+        until_ns: The end, or the last time at which data is known to have been missing if not `is_end_seen`.
+        reason: A clause such as `no connection`.
+        source: The affected server, or "" for all servers.
+        is_total: Whether nothing at all is known about the cluster.
+    """
+
+    since_ns: EpochNs
+    until_ns: EpochNs
+    reason: str
+    source: str = ""
+    is_total: bool = True
+    is_end_seen: bool = True
+
+    @property
+    def duration(self) -> str:
+        """The length, such as `12 s` or `at least 12 s`."""
+        length = length_text(self.since_ns, self.until_ns)
+        return length if self.is_end_seen else f"at least {length}"
+
+    @property
+    def text(self) -> str:
+        """A description such as `node1: no connection, 12 s`."""
+        prefix = f"{self.source}: " if self.source else ""
+        return f"{prefix}{self.reason}, {self.duration}"
+
+    def record(self) -> dict[str, object]:
+        """Return the gap as a JSON object (docs/reference/events.md)."""
+        return {
+            "since": format_timestamp(self.since_ns),
+            "until": format_timestamp(self.until_ns) if self.is_end_seen else None,
+            "source": self.source or None,
+            "reason": self.reason,
+            "total": self.is_total,
+        }
+
+
+def find_gaps(periods: Sequence[Row], states: Sequence[ClusterState], span: RangeNs) -> list[DataGap]:
+    """Return the gaps within `span`, oldest first. Total gaps do not overlap each other.
+
+    A disconnection is omitted if a total gap or its node's downtime accounts for it, or if no message was missed.
+
+    Args:
+        periods: The rows from `Timeline.periods`.
+        states: The last state of each session in the range, oldest first.
+        span: The start and exclusive end of the range.
+    """
+    total_gaps = list(_without_overlaps(_total_gaps(periods, states)))
+    since_ns, until_ns = span
+    return sorted(
+        gap._replace(
+            since_ns=max(gap.since_ns, since_ns),
+            until_ns=min(gap.until_ns, until_ns),
+            is_end_seen=gap.is_end_seen and gap.until_ns <= until_ns,
+        )
+        for gap in (*total_gaps, *_partial_gaps(periods, states, total_gaps))
+        if gap.since_ns < until_ns and since_ns < gap.until_ns
+    )
+
+
+def _total_gaps(periods: Sequence[Row], states: Sequence[ClusterState]) -> list[DataGap]:
+    gaps = [
+        DataGap(row.at_ns, row.until_ns, row.gap_reason, is_end_seen=row.end_ns is not None)
+        for row in periods
+        if row.type in NO_DATA_TYPES
+    ]
+
+    # The timeline has no "No data" row where a disconnection or a fault already explains the silence.
+    listed_gaps = PeriodIndex(("", (gap.since_ns, gap.until_ns)) for gap in gaps)
+    silences = {span.since_ns: (span, state) for state in states for span in state.blind_spans}
+    for span, state in silences.values():
+        until_ns = span.until_ns or state.now_ns
+        is_listed = listed_gaps.explain("", (span.since_ns, until_ns))
+        if until_ns - span.since_ns >= SHORTEST_GAP_NS and not is_listed:
+            gaps.append(DataGap(span.since_ns, until_ns, NOT_REPORTED, is_end_seen=span.until_ns is not None))
+    return gaps
+
+
+def _without_overlaps(gaps: Sequence[DataGap]) -> Iterator[DataGap]:
+    end_ns = 0
+    for gap in sorted(gaps):
+        if gap.until_ns > end_ns:
+            yield gap._replace(since_ns=max(gap.since_ns, end_ns))
+            end_ns = gap.until_ns
+
+
+def _partial_gaps(
+    periods: Sequence[Row], states: Sequence[ClusterState], total_gaps: Sequence[DataGap]
+) -> Iterator[DataGap]:
+    silences = PeriodIndex(("", (gap.since_ns, gap.until_ns)) for gap in total_gaps)
+    downtimes = PeriodIndex(
+        (row.fault.node, (row.at_ns, row.until_ns))
+        for row in periods
+        if row.fault is not None and row.fault.cause in _DOWNTIME_CAUSES
+    )
+
+    # Sessions of the same run repeat its earlier gaps.
+    latest_versions = {
+        (gap.observer, gap.cause, gap.topic, gap.since_ns): (gap, state)
+        for state in states
+        for gap in (*state.gaps, *state.off_spans)
+    }
+    for gap, state in latest_versions.values():
+        period = (gap.since_ns, gap.until_ns or state.now_ns)
+        observer = state.observers.get(gap.observer)
+        node = gap.observer if observer is None else observer.node or gap.observer
+        is_explained = gap.cause == "disconnected" and (downtimes.cover(node, period) or silences.explain("", period))
+        if gap.lost != 0 and not is_explained:
+            yield DataGap(*period, gap.reason, gap.observer, is_total=False, is_end_seen=gap.until_ns is not None)

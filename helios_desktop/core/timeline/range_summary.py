@@ -1,0 +1,125 @@
+"""Summarize a time range as data. A recording's headline, the exports and the report only format this summary."""
+
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Fault, Incident, Outage, leading_outage
+from helios_desktop.core.model.times import RangeNs
+from helios_desktop.core.timeline.data_gaps import DataGap, find_gaps
+from helios_desktop.core.timeline.row import Row
+from helios_desktop.core.timeline.timeline import Timeline
+from helios_protocol.timestamps import NS, EpochNs
+
+
+@dataclass(frozen=True)
+class RankedIncident:
+    """An incident with its fault and outage rows, oldest first."""
+
+    incident: Incident
+    rows: Sequence[Row]
+
+    @property
+    def last_ns(self) -> EpochNs:
+        """The time at which the incident ended or was last observed."""
+        return max(row.until_ns for row in self.rows)
+
+    @property
+    def data_fault(self) -> Fault | None:
+        """The fault that endangered the cluster's data most, if any did."""
+        fault = max(self.incident.faults, key=lambda fault: fault.data_risk)
+        return fault if fault.data_risk else None
+
+    @property
+    def outages(self) -> list[Outage]:
+        """All interruptions of writes, including possible pauses."""
+        return [row.outage for row in self.rows if row.outage]
+
+    @property
+    def outage(self) -> Outage | None:
+        """The worst effect on writes, or None if the outages are too short to displace their fault."""
+        return leading_outage(self.outages)
+
+    @property
+    def is_notice(self) -> bool:
+        """Whether the incident is a mere notice. Downtime counts even if it was only detected afterwards."""
+        has_downtime = any(row.is_loss for row in self.rows)
+        return self.incident.severity <= Severity.NOTICE and not has_downtime and self.outage is None
+
+    @property
+    def rank(self) -> tuple[int, tuple[bool, int], Severity, bool, int]:
+        """Sort key: data loss, then the effect on writes, then severity, then duration. Higher is worse."""
+        data_risk = 0 if self.data_fault is None else self.data_fault.data_risk
+        effect = (False, 0) if self.outage is None else self.outage.weight
+        return data_risk, effect, self.incident.severity, not self.is_notice, self.last_ns - self.incident.since_ns
+
+
+@dataclass(frozen=True)
+class RangeSummary:
+    """The incidents and gaps in a time range.
+
+    Attributes:
+        span: The start and exclusive end of the range.
+        incidents: The incidents that overlap the range, each in full, worst first.
+        gaps: The periods with missing data, oldest first.
+        latency_spikes: The number of latency spikes that no fault explains.
+        states: The last state of each session in the range, oldest first.
+        is_analyzed: False if the file has only raw observations, so that its incidents are unknown.
+    """
+
+    span: RangeNs = (0, 0)
+    incidents: Sequence[RankedIncident] = ()
+    gaps: Sequence[DataGap] = ()
+    latency_spikes: int = 0
+    states: Sequence[ClusterState] = ()
+    is_analyzed: bool = True
+
+    @property
+    def worst(self) -> RankedIncident | None:
+        """The worst incident, or None if there are at most notices."""
+        return next((incident for incident in self.incidents if not incident.is_notice), None)
+
+    @property
+    def no_data(self) -> list[RangeNs]:
+        """The periods of a second or more in which nothing is known about the cluster, oldest first."""
+        return [(gap.since_ns, gap.until_ns) for gap in self.gaps if gap.is_total and gap.until_ns - gap.since_ns >= NS]
+
+    @property
+    def end(self) -> ClusterState:
+        """The state at the end of the range."""
+        return self.states[-1] if self.states else ClusterState()
+
+
+def summarize_range(timeline: Timeline, states: Sequence[ClusterState], span: RangeNs) -> RangeSummary:
+    """Summarize the part of a timeline within `span`, given the last state of each session in it, oldest first."""
+    within = EventFilter(since_ns=span[0], until_ns=span[1])
+    rows_by_key = defaultdict[tuple[str, int], list[Row]](list)
+    for row in timeline.incident_rows():
+        if row.incident is not None:
+            rows_by_key[row.incident.key].append(row)
+
+    incidents = [
+        RankedIncident(incident, rows_by_key[incident.key])
+        for incident in timeline.incidents()
+        if any(row.overlaps(within) for row in rows_by_key[incident.key])
+    ]
+    periods = timeline.periods()
+    return RangeSummary(
+        span=span,
+        incidents=sorted(incidents, key=lambda incident: incident.rank, reverse=True),
+        gaps=find_gaps(periods, states, span),
+        latency_spikes=sum(row.type == "latency_rise" and row.overlaps(within) for row in periods),
+        states=states,
+        is_analyzed=not timeline.lacks_events(),
+    )
+
+
+def summarize_recording(timeline: Timeline) -> RangeSummary | None:
+    """Summarize a whole recording. Return None for a live timeline."""
+    if timeline.recorded is None:
+        return None
+    states, span = timeline.recorded
+    return summarize_range(timeline, states, span)
