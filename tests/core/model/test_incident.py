@@ -25,6 +25,6 @@ def test_effect_of_an_outage_says_how_certain_it_is(outage: Outage, effect: str)
 
 def test_only_data_loss_outranks_outage() -> None:
     stop_incident = incident_of("stopped", ["node1"], 10 * NS, 41 * NS, outages=(OUTAGE,))
-    data_loss = incident_of("data_lost", ["node1"], 41 * NS, 50 * NS)
+    data_loss = incident_of("data_lost", [], 41 * NS, 50 * NS)
     assert stop_incident.worst_outage.startswith("writes were stopped for 29")
     assert replace(stop_incident, faults=stop_incident.faults + data_loss.faults).worst_outage == ""
