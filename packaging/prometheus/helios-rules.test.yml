@@ -36,7 +36,7 @@ tests:
             exp_annotations:
               summary: "orders has an incident: health."
               description: The recorder's web page shows what happened, and to which member.
-      - {eval_time: 180s, alertname: HeliosIncident}
+      - {eval_time: 200s, alertname: HeliosIncident}
 
   - name: Writes that pause for an election raise no alert
     interval: 5s

@@ -7,11 +7,11 @@ groups:
       - alert: HeliosIncident
         # The recorder has already applied the delays and the severity of its own alerts, so there is no `for`.
         # The cause is dropped, because it can be refined. The worst severity wins if recorders disagree, and the
-        # one-minute window bridges a takeover.
+        # window bridges a takeover, since a new recorder needs up to 80 s to alert on a slow fault.
         expr: |
-          max by (cluster, topic, severity) (max_over_time(helios_cluster_open_incidents{severity="critical"}[1m:5s]))
+          max by (cluster, topic, severity) (max_over_time(helios_cluster_open_incidents{severity="critical"}[90s:5s]))
           or on (cluster, topic)
-          max by (cluster, topic, severity) (max_over_time(helios_cluster_open_incidents{severity="warning"}[1m:5s]))
+          max by (cluster, topic, severity) (max_over_time(helios_cluster_open_incidents{severity="warning"}[90s:5s]))
         annotations:
           summary: "{{ $labels.cluster }} has an incident: {{ $labels.topic }}."
           description: The recorder's web page shows what happened, and to which member.

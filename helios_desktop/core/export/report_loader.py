@@ -13,6 +13,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.export.metadata import states_of
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_charts import Curves
 from helios_desktop.core.export.report_sessions import RecordedPart, RecordedSessions, collect_sessions
@@ -100,7 +101,9 @@ def read_range(source: Path, since_ns: EpochNs | None, until_ns: EpochNs | None,
         job.update(_SESSIONS_SHARE)
 
         timeline = read_timeline(reader)
-        summary = summarize_range(timeline, [session.end for session in sessions], span)
+        within = EventFilter(since_ns=span[0], until_ns=span[1])
+        is_recorded = within.overlaps(manifest.first_ns or 0, manifest.last_ns or 0)
+        summary = summarize_range(timeline, states_of(reader, within) if is_recorded else [], span)
         history = collect_sessions(sessions, summary.no_data)
         yield RecordedRange(reader, manifest, span, timeline=timeline, summary=summary, history=history)
 

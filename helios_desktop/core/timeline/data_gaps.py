@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.times import RangeNs
-from helios_desktop.core.timeline.derived_rows import NOT_REPORTED, SHORTEST_GAP_NS, PeriodIndex
+from helios_desktop.core.timeline.derived_rows import PeriodIndex
 from helios_desktop.core.timeline.historical_health import NO_DATA_TYPES
 from helios_desktop.core.timeline.row import Row
 from helios_protocol.timestamps import EpochNs, format_timestamp
@@ -55,17 +55,20 @@ class DataGap(NamedTuple):
         }
 
 
-def find_gaps(periods: Sequence[Row], states: Sequence[ClusterState], span: RangeNs) -> list[DataGap]:
+def find_gaps(
+    periods: Sequence[Row], silences: Sequence[Row], states: Sequence[ClusterState], span: RangeNs
+) -> list[DataGap]:
     """Return the gaps within `span`, oldest first. Total gaps do not overlap each other.
 
     A disconnection is omitted if a total gap or its node's downtime accounts for it, or if no message was missed.
 
     Args:
         periods: The rows from `Timeline.periods`.
+        silences: The rows from `Timeline.silences`.
         states: The last state of each session in the range, oldest first.
         span: The start and exclusive end of the range.
     """
-    total_gaps = list(_without_overlaps(_total_gaps(periods, states)))
+    total_gaps = list(_without_overlaps(_total_gaps(periods, silences)))
     since_ns, until_ns = span
     return sorted(
         gap._replace(
@@ -78,22 +81,11 @@ def find_gaps(periods: Sequence[Row], states: Sequence[ClusterState], span: Rang
     )
 
 
-def _total_gaps(periods: Sequence[Row], states: Sequence[ClusterState]) -> list[DataGap]:
-    gaps = [
-        DataGap(row.at_ns, row.until_ns, row.gap_reason, is_end_seen=row.end_ns is not None)
-        for row in periods
-        if row.type in NO_DATA_TYPES
-    ]
-
-    # The timeline has no "No data" row where a disconnection or a fault already explains the silence.
-    listed_gaps = PeriodIndex(("", (gap.since_ns, gap.until_ns)) for gap in gaps)
-    silences = {span.since_ns: (span, state) for state in states for span in state.blind_spans}
-    for span, state in silences.values():
-        until_ns = span.until_ns or state.now_ns
-        is_listed = listed_gaps.explain("", (span.since_ns, until_ns))
-        if until_ns - span.since_ns >= SHORTEST_GAP_NS and not is_listed:
-            gaps.append(DataGap(span.since_ns, until_ns, NOT_REPORTED, is_end_seen=span.until_ns is not None))
-    return gaps
+def _total_gaps(periods: Sequence[Row], silences: Sequence[Row]) -> list[DataGap]:
+    rows = [row for row in periods if row.type in NO_DATA_TYPES]
+    listed_gaps = PeriodIndex(("", (row.at_ns, row.until_ns)) for row in rows)
+    rows += (row for row in silences if not listed_gaps.explain("", (row.at_ns, row.until_ns)))
+    return [DataGap(row.at_ns, row.until_ns, row.gap_reason, is_end_seen=row.end_ns is not None) for row in rows]
 
 
 def _without_overlaps(gaps: Sequence[DataGap]) -> Iterator[DataGap]:

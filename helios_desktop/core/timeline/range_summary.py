@@ -105,12 +105,13 @@ def summarize_range(timeline: Timeline, states: Sequence[ClusterState], span: Ra
         RankedIncident(incident, rows_by_key[incident.key])
         for incident in timeline.incidents()
         if any(row.overlaps(within) for row in rows_by_key[incident.key])
+        or within.overlaps(incident.since_ns, incident.over_ns or incident.since_ns)
     ]
     periods = timeline.periods()
     return RangeSummary(
         span=span,
         incidents=sorted(incidents, key=lambda incident: incident.rank, reverse=True),
-        gaps=find_gaps(periods, states, span),
+        gaps=find_gaps(periods, timeline.silences(), states, span),
         latency_spikes=sum(row.type == "latency_rise" and row.overlaps(within) for row in periods),
         states=states,
         is_analyzed=not timeline.lacks_events(),

@@ -343,6 +343,12 @@ class Timeline:
         """
         return self._live is None and self._reader is not None and self._reader.lacks_events()
 
+    def silences(self) -> list[Row]:
+        """Return each long period in which no server reported, including those that `periods` omits as explained."""
+        if self._live is None:
+            return self._derived.silences(None, 0)
+        return self._derived.silences(self._live.state, self._live.now_ns)
+
     def periods(self) -> list[Row]:
         """Return all faults, outages, gaps, lost connections and latency spikes, in no particular order."""
         left_out = {RowKind.STEPS, RowKind.NOTES}

@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 
+from helios_desktop.core.cluster.headline import headline_duration
 from helios_desktop.core.cluster.node_values import LAG, TERM, NodeContext
 from helios_desktop.core.cluster.readiness import Readiness, next_readiness
 from helios_desktop.core.cluster.state import ClusterState
@@ -156,3 +157,24 @@ def test_rebuild_is_no_crash_loop() -> None:
     causes = {fault.cause for incident in incidents for fault in incident.faults}
     assert "membership_change" in causes
     assert not causes & {"crash_loop", "data_lost"}
+
+
+@pytest.mark.slow
+def test_loss_lasts_while_log_is_empty() -> None:
+    cluster = Cluster()
+
+    cluster.restart("node-1", EMPTY)
+    cluster.run(620)
+
+    assert "data_lost" in cluster.causes
+
+
+def test_stall_found_at_startup_has_minimum_duration() -> None:
+    driver = ReducerDriver("node1")
+
+    for _period in range(6):
+        indices = {"last_log": 520, "commit_index": 500, "applied_index": 500}
+        driver.real_status("node1", "Leader", members=("node1",), indices=indices)
+        driver.wait(5)
+
+    assert headline_duration(driver.state, driver.state.health, driver.now_ns).startswith("at least")

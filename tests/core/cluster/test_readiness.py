@@ -67,4 +67,5 @@ def test_node_that_left_blocks_until_it_rejoins() -> None:
     cluster.own["node5"]["leader"] = ""
     cluster.run(60)
 
-    assert cluster.readiness.blockers == ("The node at node5:8080 has not joined the cluster.",)
+    (blocker,) = cluster.readiness.blockers
+    assert blocker.startswith("The node at node5:8080 has left the cluster.")

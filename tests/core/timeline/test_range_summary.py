@@ -14,6 +14,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.timeline.data_gaps import find_gaps
+from helios_desktop.core.timeline.derived_rows import DerivedRowBuilder
 from helios_desktop.core.timeline.fault_rows import rows_of_incident
 from helios_desktop.core.timeline.range_summary import RangeSummary, RankedIncident
 from helios_protocol.timestamps import NS
@@ -65,10 +66,12 @@ def test_gaps_are_clipped_and_listed_once() -> None:
         gaps=(Gap("n1", "disconnected", 22 * NS, 40 * NS), Gap("n2", "disconnected", 42 * NS, 44 * NS)),
     )
 
-    gaps = find_gaps([], [state, state], (30 * NS, 90 * NS))
+    silences = DerivedRowBuilder(is_recorded=False).silences(state, state.now_ns)
+
+    gaps = find_gaps([], silences, [state, state], (30 * NS, 85 * NS))
 
     periods = [(gap.since_ns // NS, gap.until_ns // NS, gap.source, gap.is_end_seen) for gap in gaps]
-    assert periods == [(30, 40, "", True), (42, 44, "n2", True), (80, 90, "", False)]
+    assert periods == [(30, 40, "", True), (42, 44, "n2", True), (80, 85, "", False)]
 
 
 @pytest.mark.parametrize("was_down", [True, False])

@@ -154,13 +154,15 @@ def confirm_data_losses(state: ClusterState, evidence: Evidence) -> ClusterState
 
     A suspected loss is dropped if a newer status shows that the term and the data are back at their earlier levels. It
     is confirmed if newer statuses still fall short after more than one status polling interval. All loss records expire
-    after a retention time (`DATA_LOSS_NS`). Confirming a cluster-wide loss resets the write history.
+    after a retention time (`DATA_LOSS_NS`), unless the log is still empty.
+    Confirming a cluster-wide loss resets the write history.
     """
     records = []
     for record in state.data_losses:
         loss = record.value
         age_ns = state.now_ns - record.at_ns
-        if age_ns > DATA_LOSS_NS:
+        is_still_empty = loss.node in evidence.observers and _has_empty_log(evidence.observers[loss.node].report)
+        if age_ns > DATA_LOSS_NS and not is_still_empty:
             continue
         if loss.is_confirmed:
             records.append(record)

@@ -225,6 +225,9 @@ class TickFindings:
             # Detecting a disturbance takes several reports, so it started before its first finding.
             return not (rule.disturbs or rule.is_slowness) and self.now_ns >= watched_ns + NOTICED_NS
 
+        if since_ns == self.context.outage_since_ns and not state.outages[-1].is_begin_seen:
+            return False
+
         began_with_watching = watched_ns - NS <= since_ns < watched_ns + _FOUND_NS
         # A lost member is known to have been participating until `since_ns`.
         return since_ns > first_ns and (is_lost or not began_with_watching)
