@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.health import ClusterHealth, Reachability
 from helios_desktop.core.model.incident import Incident, Outage
-from helios_protocol.timestamps import NS
+from helios_protocol.timestamps import NS, timestamp_or_none
 
 
 @dataclass(frozen=True)
@@ -222,26 +222,29 @@ class Collector:
 
     def history(self) -> History:
         """Return the collected history."""
-        incidents = (self._read(incident.record(), incident.sentence) for incident in self._incidents.values())
+        incidents = map(self._read, self._incidents.values())
         verdicts = (f"{at:z.0f} s, {verdict}" for at, verdict in self._verdicts)
         return History(tuple(incidents), tuple(self._notifications), tuple(verdicts))
 
-    def _read(self, record: Mapping[str, Any], sentence: str) -> FinalIncident:
+    def _read(self, incident: Incident) -> FinalIncident:
+        record: Mapping[str, Any] = incident.record()
         faults = (
-            FinalFault(*self._times(fault), fault["cause"], fault["node_id"] or "", fault["probable"])
-            for fault in record["faults"]
+            FinalFault(*self._times(stated, fault.until_ns), fault.cause, fault.node, fault.is_probable)
+            for fault, stated in zip(incident.faults, record["faults"], strict=True)
         )
-        outages = tuple(map(self._outage, record["outages"]))
-        return FinalIncident(*self._times(record), sentence, tuple(faults), outages, record["id"].startswith("health-"))
+        outages = tuple(self._outage(outage.record(), outage.ended_ns) for outage in incident.outages)
+        times = self._times(record, incident.until_ns)
+        return FinalIncident(*times, incident.sentence, tuple(faults), outages, record["id"].startswith("health-"))
 
-    def _outage(self, record: Mapping[str, Any]) -> StatedOutage:
+    def _outage(self, record: Mapping[str, Any], until_ns: int | None) -> StatedOutage:
         shortest_s, longest_s = record["outage_s"]
         longest_s = math.inf if longest_s is None else longest_s
-        return StatedOutage(*self._times(record), shortest_s, longest_s, record["proved"])
+        return StatedOutage(*self._times(record, until_ns), shortest_s, longest_s, record["proved"])
 
-    def _times(self, record: Mapping[str, Any]) -> tuple[float, float]:
+    def _times(self, record: Mapping[str, Any], until_ns: int | None) -> tuple[float, float]:
+        """Return the claimed period. A record omits an unobserved end, but the claim still stops at `until_ns`."""
         since, until = (
-            datetime.fromisoformat(record[key]).timestamp() - self._zero_ns / NS if record[key] else math.inf
-            for key in ("since", "until")
+            datetime.fromisoformat(text).timestamp() - self._zero_ns / NS if text else math.inf
+            for text in (record["since"], timestamp_or_none(until_ns))
         )
         return since, until

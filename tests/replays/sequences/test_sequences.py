@@ -23,7 +23,7 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     "go-both-followers-killed": ["false statement: writes work (1 s between 38 and 38 s)"],
     # The election was at some time while the only watched node was frozen.
     "go-one-gateway-leader-killed-then-own-node-frozen": [
-        "outage stated too widely: outage of 0.0 s or more (86 to 121 s) lasted 0.0 s"
+        "outage stated too widely: outage of 0.0 to 35.1 s (86 to 121 s) lasted 0.0 s"
     ],
     # The monitor starts 8 s after the leader was cut off, and believes it until the first write of the next term.
     "go-leader-cut-off-successor-not-watched": ["false statement: n2 is reachable (4 s between 2 and 5 s)"],
