@@ -17,6 +17,7 @@ _CLOCK: Final = re.compile(r"(\d\d?):(\d\d)(?::(\d\d))?", re.ASCII)
 _DATE_AND_CLOCK: Final = re.compile(
     r"(19[7-9]|2[01]\d)\d-\d\d-\d\d([ T][\d:]+(?P<fraction>\.\d+)?(Z|[+-][\d:]+)?)?", re.ASCII
 )
+_UTC_SUFFIX: Final = re.compile(r" UTC(?P<offset>[+-]\d\d:\d\d)?$", re.ASCII)
 _UNITS_S: Final = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86_400}
 _SHORTEST_DAY_NS: Final = 22 * 3600 * NS
 
@@ -92,10 +93,13 @@ def parse_instant(text: str) -> Instant:
     at_ns = parse_timestamp(text)
     if at_ns is not None and abs(at_ns) <= MAX_TIME_NS:
         return at_ns
-    if date := _DATE_AND_CLOCK.fullmatch(text):
+
+    # Copied rows end with a zone such as "UTC+02:00", and log exports have slashes in their dates.
+    iso_text = _UTC_SUFFIX.sub(lambda zone: zone["offset"] or "Z", text).replace("/", "-")
+    if date := _DATE_AND_CLOCK.fullmatch(iso_text):
         fraction_ns = int(Decimal(date["fraction"] or 0) * NS)
         with suppress(ValueError):
-            return DateAndTime(datetime.fromisoformat(text).replace(microsecond=0), fraction_ns)
+            return DateAndTime(datetime.fromisoformat(iso_text).replace(microsecond=0), fraction_ns)
     raise TimeParseError(f"Invalid time “{text}”: use 2024-01-15T10:30:00+01:00, 10:30 or -30m (before the end).")
 
 

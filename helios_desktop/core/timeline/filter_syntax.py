@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import UTC
 from typing import Final
 
-from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
+from helios_desktop.core.model.event_filter import EventFilter, LiteralText, TextMatcher
 from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
 from helios_desktop.core.model.formatting import Zone, date_time_text, zone_of
 from helios_desktop.core.model.times import RangeNs
@@ -19,13 +19,13 @@ from helios_protocol.topics import Topic
 
 KEYS: Final = ("node", "type", "severity", "source", "topic", "since", "until")
 _SEVERITIES: Final = {severity.name.lower(): severity for severity in Severity}
-_DATE_AND_CLOCK: Final = r'\d{4}-\d\d-\d\d \d\d?:\d\d[^\s,"]*'
+_DATE_AND_CLOCK: Final = r'\d{4}[-/]\d\d[-/]\d\d \d\d?:\d\d[^\s,"]*(?: UTC(?:[+-][\d:]+)?)?'
 _VALUE: Final = rf'(?:{_DATE_AND_CLOCK}|"(?:[^"\\]|\\.)*"?|[^\s,"]+)'
 _TOKEN: Final = re.compile(
     rf"(?P<not>-?)(?P<key>{'|'.join(KEYS)}):(?P<values>(?:{_VALUE}|,)*)(?!\S)"
     r"|/(?P<pattern>(?:[^/\\]|\\.)+)/(?!\S)"
-    r'|(?P<quoted>"(?:[^"\\]|\\.)*"?)(?!\S)'
-    r'|-(?P<hidden>"[^"]+"(?!\S)|\S+)'
+    r'|(?P<minus>-?)(?P<quoted>"(?:[^"\\]|\\.)*"?)(?!\S)'
+    r"|-(?P<hidden>\S+)"
     r'|(?P<word>\w+[:=]"[^"]*"(?!\S)|\S+)',
     re.DOTALL,
 )
@@ -37,6 +37,7 @@ _LITERAL: Final = re.compile(r'"(?:[^"\\]|\\.)*"?|<?->|<\w+>|(?<=\w{8})==$', re.
 
 Matches quoted strings, arrows, placeholders such as Go's `<nil>`, and Base64 padding.
 """
+_PUNCTUATION: Final = re.compile(r"[^\w\s]|_")
 _PLAIN: Final = re.compile(r'[^\s,"]+')
 
 
@@ -60,6 +61,7 @@ def parse_filter(text: str, data_ns: RangeNs = (0, 0), zone: Zone = UTC) -> Even
     """
     words: list[str] = []
     hidden: list[str] = []
+    literals: list[LiteralText] = []
     pattern = ""
     names: dict[tuple[str, bool], frozenset[str]] = {}
     times: dict[str, int] = {}
@@ -70,8 +72,10 @@ def parse_filter(text: str, data_ns: RangeNs = (0, 0), zone: Zone = UTC) -> Even
             if pattern:
                 raise FilterTextError("A filter can have only one regular expression: combine them, as in /a|b/.")
             pattern = token["pattern"].replace(r"\/", "/")
-        elif token["hidden"] is not None:
-            hidden.append(_as_phrase(token["hidden"]))
+        elif token["quoted"] is not None and _PUNCTUATION.search(quote := _unquoted(token["quoted"])):
+            literals.append(LiteralText(quote, is_hidden=bool(token["minus"])))
+        elif token["hidden"] is not None or token["minus"]:
+            hidden.append(_as_phrase(token["hidden"] or _unquoted(token["quoted"])))
         elif token["key"] is None:
             words.append(_as_phrase(token["word"] or _unquoted(token["quoted"])))
         elif values := [_unquoted(value) for value in _VALUES.findall(token["values"])]:
@@ -93,6 +97,7 @@ def parse_filter(text: str, data_ns: RangeNs = (0, 0), zone: Zone = UTC) -> Even
         hidden_types=names.get(("type", True), frozenset()),
         text=" ".join(" ".join(words).split()),
         hidden_text=" ".join(hidden),
+        literals=tuple(literals),
         severities=severities,
         nodes=names.get(("node", False)),
         hidden_nodes=names.get(("node", True), frozenset()),
@@ -126,6 +131,7 @@ def filter_text(event_filter: EventFilter, zone: Zone = UTC) -> str:
             parts.append(f"{key}:{date_time_text(at_ns, zone, digits=digits)}")
     parts += [word if _is_plain_word(word) else _quoted(word) for word in event_filter.text.split()]
     parts += [f"-{word}" for word in event_filter.hidden_text.split()]
+    parts += [("-" if literal.is_hidden else "") + _quoted(literal.text) for literal in event_filter.literals]
     if event_filter.pattern:
         parts.append(
             "/" + re.sub(r"\\.|/", lambda found: r"\/" if found[0] == "/" else found[0], event_filter.pattern) + "/"

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.model.event_filter import EventFilter, LiteralText, PatternError
 from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
 from helios_desktop.core.timeline.filter_syntax import FilterTextError, completions, filter_text, parse_filter
 from helios_protocol.message_types import PERIODIC_TYPES, types_of
@@ -22,13 +22,13 @@ TYPES = st.one_of(
     NAMES, st.sampled_from(Topic).map(types_of), st.frozensets(st.sampled_from(sorted(EVENT_TYPES)), min_size=1)
 )
 TIMES = st.integers(0, 4_000_000_000 * 10**9)
+PUNCTUATED = TEXT.map("{}!".format) | st.sampled_from(('node:"a b', "-type:x", "/a/", '"', "\\", "since:"))
 FILTERS = st.builds(
     EventFilter,
     types=st.none() | TYPES,
     hidden_types=HIDDEN | TYPES,
-    text=st.one_of(TEXT, st.sampled_from(('node:"a b', "-type:x", "/a/", '"', "\\", "since:"))).map(
-        lambda text: " ".join(text.split())
-    ),
+    text=st.lists(st.from_regex(r"\w{1,6}(-\w{1,6})?", fullmatch=True).map(str.lower), max_size=3).map(" ".join),
+    literals=st.lists(st.builds(LiteralText, PUNCTUATED, is_hidden=st.booleans()), max_size=2).map(tuple),
     severities=st.none() | st.frozensets(st.sampled_from(Severity), min_size=1),
     nodes=st.none() | NAMES,
     hidden_nodes=HIDDEN,
