@@ -3,8 +3,9 @@
 Used by the GUI, reports and the Markdown export. Other export formats list every row.
 """
 
-from bisect import bisect_left, insort
-from collections.abc import Iterable, Sequence
+from bisect import bisect_left, bisect_right, insort
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
 from heapq import nlargest
 from itertools import groupby
 from operator import attrgetter, itemgetter
@@ -37,7 +38,8 @@ class RowGroup(NamedTuple):
     """One or more timeline rows displayed as a single line.
 
     Attributes:
-        row: The summary row. Its time and event come from the election win, if any, or else from the first row.
+        row: The summary row. Its time and event come from the election win, the fault or the newest snapshot, or
+            else from the first row.
         rows: The grouped rows, newest first.
     """
 
@@ -62,12 +64,14 @@ def unbundled(rows: Iterable[Row]) -> list[Row]:
     return found
 
 
-def group_repeats(rows: Iterable[Row], zone: Zone, *, has_older: bool = False) -> list[RowGroup]:
+def group_repeats(
+    rows: Iterable[Row], zone: Zone, *, has_older: bool = False, folds_stops: bool = False
+) -> list[RowGroup]:
     """Group repeated timeline rows for display.
 
     Identical errors from a node are grouped even if other rows lie between them, as are unrecognized messages with the
     same node and type. Role changes and “writes may have paused” rows are grouped with their election. Snapshots are
-    grouped until the next fault, outage, election or membership change. Other events are grouped only if they are
+    grouped unless another group is displayed between them. Other events are grouped only if they are
     adjacent and have the same text.
 
     Args:
@@ -77,19 +81,73 @@ def group_repeats(rows: Iterable[Row], zone: Zone, *, has_older: bool = False) -
             their counts read “at least 3 times”. Groups of errors, unrecognized messages and snapshots are the
             exception: they never say “at least”, so the caller must complete them by adding the result of
             `Timeline.rest_of_groups` to `rows`.
+        folds_stops: Whether to fold a stopped node's routine errors into its fault. Only for lists that can expand it.
 
     Returns:
         The groups, newest first. Every row is in exactly one group.
     """
     ordered = sorted(rows, key=attrgetter("position"))
     whole_from_ns = ordered[0].at_ns + REPEAT_NS if has_older and ordered else 0
-    days = groupby(ordered, lambda row: date_text(row.at_ns, zone))
-    groups = (
-        RowGroup(_summary(group, zone, whole_from_ns), tuple(group[::-1]))
-        for _day, own in days
-        for group in _with_pauses(_groups(own))
-    )
-    return sorted(groups, key=lambda group: group.row.position, reverse=True)
+    groups: list[RowGroup] = []
+    if folds_stops:
+        groups, ordered = _fold_stop_reports(ordered, zone)
+
+    for _day, own in groupby(ordered, lambda row: date_text(row.at_ns, zone)):
+        groups += (
+            RowGroup(_summary(group, zone, whole_from_ns), tuple(group[::-1])) for group in _with_pauses(_groups(own))
+        )
+    groups.sort(key=lambda group: group.row.position, reverse=True)
+    return list(_merge_snapshots(groups, zone))
+
+
+def _fold_stop_reports(rows: Sequence[Row], zone: Zone) -> tuple[list[RowGroup], list[Row]]:
+    """Return a group for each node's downtime with its routine errors, and the remaining rows."""
+    downtimes = defaultdict[tuple[str, ...], list[list[Row]]](list)
+    for row in rows:
+        if row.is_loss:
+            downtimes[row.nodes].append([row])
+
+    def group_of(report: Row) -> list[Row] | None:
+        groups = downtimes[report.nodes]
+        place = bisect_right(groups, report.at_ns + NS, key=lambda group: group[0].at_ns)
+        if place and report.at_ns <= groups[place - 1][0].until_ns + STATUS_PERIOD_NS:
+            return groups[place - 1]
+        return None
+
+    others = [row for row in rows if not (row.is_loss or row.is_stop_report)]
+    for bundle in (row for row in rows if row.is_stop_report):
+        may_span_faults = len(downtimes[bundle.nodes]) > 1
+        for report in bundle.unbundled() if may_span_faults else [bundle]:
+            (group_of(report) or others).append(report)
+
+    folded = [
+        RowGroup(_with_end(group[0], zone), tuple(group[::-1]))
+        for own in downtimes.values()
+        for group in own
+        if len(group) > 1
+    ]
+    others += (group[0] for own in downtimes.values() for group in own if len(group) == 1)
+    return folded, sorted(others, key=attrgetter("position"))
+
+
+def _merge_snapshots(groups: Iterable[RowGroup], zone: Zone) -> Iterator[RowGroup]:
+    """Merge the snapshots that are displayed next to each other. `groups` and the result are newest first."""
+
+    def snapshot_day(group: RowGroup) -> str:
+        return date_text(group.row.at_ns, zone) if group.row.kind is RowKind.SNAPSHOTS else ""
+
+    for day, run in groupby(groups, snapshot_day):
+        neighbours = list(run)
+        if not day or len(neighbours) == 1:
+            yield from neighbours
+            continue
+
+        rows = tuple(group.row for group in neighbours)
+        nodes = tuple(sorted_names({node for row in rows for node in row.nodes}))
+        since = f"since {time_text(rows[-1].at_ns, zone)}"
+        rest = f"of {members_text(nodes)}, {since}" if nodes else since
+        subject = count_text(len(rows), "snapshot")
+        yield RowGroup(replace(rows[0], key=f"group {rows[-1].key}", nodes=nodes, subject=subject, rest=rest), rows)
 
 
 def most_important(groups: Iterable[RowGroup], limit: int) -> list[RowGroup]:
@@ -110,7 +168,7 @@ def _groups(rows: Iterable[Row]) -> list[list[Row]]:
     for row in rows:
         if row.is_unread:
             subject: object = row.subject
-        elif row.kind in {RowKind.SNAPSHOTS, RowKind.ELECTIONS}:
+        elif row.kind is RowKind.ELECTIONS:
             subject = row.kind
         else:
             subject = row.kind, row.nodes, row.text
@@ -122,8 +180,6 @@ def _groups(rows: Iterable[Row]) -> list[list[Row]]:
                 winner = None
         latest[subject].append(row)
 
-        if row.kind in LANDMARKS:
-            latest.pop(RowKind.SNAPSHOTS, None)
         previous = row
         if row.is_election:
             winner = row
@@ -151,10 +207,12 @@ def _continues(row: Row, last: Row, previous: Row | None, winner: Row | None) ->
 
     `previous` is the row just before `row` in the timeline. `winner` is the row for the latest election's win, if any.
     """
-    if row.is_unread or row.kind is RowKind.SNAPSHOTS:
+    if row.is_unread:
         return True
     pause_ns = row.at_ns - last.at_ns
     match row.kind:
+        case RowKind.SNAPSHOTS:
+            return False  # see `_merge_snapshots`
         case RowKind.ERRORS:
             return pause_ns <= REPEAT_NS
         case RowKind.ELECTIONS:
@@ -194,9 +252,6 @@ def _summary(rows: Sequence[Row], zone: Zone, whole_from_ns: int) -> Row:
     main = next((row for row in rows if row.is_election), first)
     row = replace(main, key=f"group {first.key}", nodes=nodes, repeats=b"")
 
-    if row.kind is RowKind.SNAPSHOTS:
-        rest = f"of {members_text(nodes)}, {until}" if nodes else until
-        return replace(row, subject=count_text(len(rows), "snapshot"), rest=rest)
     if pauses := [inner.outage for inner in rows if inner.outage]:
         paused = max(pauses, key=attrgetter("weight")).sentence
         return replace(row, rest=f"{row.rest}. {paused}" if row.rest else paused)

@@ -17,7 +17,7 @@ from helios_desktop.core.model.event_types import INCIDENT_TYPES, Severity
 from helios_desktop.core.model.incident import Fault, Incident, Outage
 from helios_desktop.core.model.member_report import Role, role_of
 from helios_protocol.message_types import PERIODIC_TYPES
-from helios_protocol.messages import Malformed, StateChange, Unknown
+from helios_protocol.messages import Malformed, ServerError, StateChange, Unknown
 from helios_protocol.timestamps import DurationNs, EpochNs
 
 
@@ -118,6 +118,8 @@ class Row(Struct, frozen=True, kw_only=True):
     is_new_leader: bool = False
     is_step_down: bool = False
     is_unread: bool = False
+    is_stop_report: bool = False
+    """Whether the row is the routine error that a gateway repeats while its node is stopped."""
     term: int | None = None
     is_loss: bool = False
     end_ns: EpochNs | None = None
@@ -294,6 +296,13 @@ def _is_new_leader(event: Event) -> bool:
     return isinstance(event.body, LeaderChange) and not was_leader_already(event)
 
 
+def _is_stop_report(event: Event) -> bool:
+    body = event.body
+    return (
+        isinstance(body, ServerError) and bool(body.node_stopped) and body.error == "Failed to retrieve cluster status"
+    )
+
+
 def _is_step_down(event: Event) -> bool:
     if not isinstance(event.body, StateChange) or _is_new_leader(event):
         return False
@@ -316,6 +325,7 @@ def event_row(number: int, event: Event) -> Row:
         is_new_leader=_is_new_leader(event),
         is_step_down=_is_step_down(event),
         is_unread=isinstance(event.body, Unknown | Malformed),
+        is_stop_report=_is_stop_report(event),
         term=term or None,
         event=number,
         observer=event.observer,

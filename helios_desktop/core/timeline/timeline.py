@@ -25,7 +25,7 @@ from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.recordings.seek import run_ends, state_before
 from helios_desktop.core.timeline.derived_rows import DERIVED_ROW_TYPES, DerivedRowBuilder, note_row
 from helios_desktop.core.timeline.fault_rows import end_label
-from helios_desktop.core.timeline.grouping import LANDMARKS
+from helios_desktop.core.timeline.grouping import group_repeats
 from helios_desktop.core.timeline.index import EventIndex, PeriodicMessages, without_range
 from helios_desktop.core.timeline.row import ALL_KINDS, Position, Query, Row, RowKind
 from helios_protocol.timestamps import EpochNs
@@ -292,12 +292,13 @@ class Timeline:
         numbers = [row.event for row in page if row.event is not None]
         streams = [self._rows(query, edge.position, is_backwards=is_backwards, like=numbers)]
         if any(row.kind is RowKind.SNAPSHOTS for row in page):
-            kinds = query.listed_kinds & {RowKind.SNAPSHOTS, *LANDMARKS}
-            next_rows = self._rows(replace(query, kinds=kinds), edge.position, is_backwards=is_backwards)
-            streams.append(takewhile(lambda row: row.kind is RowKind.SNAPSHOTS, next_rows))
+            streams.append(self._adjacent_snapshots(query, edge, zone, is_backwards=is_backwards))
 
         day = date_text(edge.at_ns, zone)
-        return [row for rows in streams for row in takewhile(lambda row: date_text(row.at_ns, zone) == day, rows)]
+        rest = [row for rows in streams for row in takewhile(lambda row: date_text(row.at_ns, zone) == day, rows)]
+        if is_backwards and RowKind.FAULTS in query.listed_kinds and any(row.is_stop_report for row in page):
+            rest += self._rows(replace(query, kinds=frozenset({RowKind.FAULTS})), edge.position, is_backwards=True)
+        return rest
 
     def counts(self, event_filter: EventFilter, kinds: Collection[RowKind] = ALL_KINDS) -> Counter[RowKind]:
         """Return, for each of `kinds`, how many rows match the filter.
@@ -370,6 +371,20 @@ class Timeline:
         return event
 
     # --- Merging row sources ------------------------------------------------------------------------------------------
+
+    def _adjacent_snapshots(self, query: Query, edge: Row, zone: Zone, *, is_backwards: bool) -> Iterator[Row]:
+        """Yield the snapshots beyond `edge`, up to the first other row that is not folded into an older one."""
+        folded: set[str] = set()
+        for row in self._rows(query, edge.position, is_backwards=is_backwards):
+            if row.kind is RowKind.SNAPSHOTS:
+                yield row
+            elif row.key not in folded and not row.is_stop_report:
+                repeats = self.rest_of_groups(query, [row], zone, is_backwards=True)
+                repeats += self.rest_of_groups(query, [row], zone, is_backwards=False)
+                groups = group_repeats([row, *repeats], zone)
+                folded.update(repeat.key for group in groups for repeat in group.rows[:-1])
+                if row.key not in folded:
+                    return
 
     def _rows(
         self, query: Query, edge: Position | None, *, is_backwards: bool, like: Sequence[int] | None = None

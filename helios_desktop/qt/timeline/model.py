@@ -148,7 +148,7 @@ class TimelineModel(QAbstractListModel):
             elif self._opened and any(inner.key in self._opened for inner in rows):
                 inner_rows = unbundled(rows)
                 yield Line(row, grouped=inner_rows, is_open=True)
-                yield from (Line(inner, is_inside=True) for inner in inner_rows)
+                yield from (Line(inner, is_inside=True) for inner in inner_rows if inner.key != row.key)
             else:
                 yield Line(row, grouped=rows)
 

@@ -104,8 +104,9 @@ class RowDelegate(QStyledItemDelegate):
         if line.grouped:
             arrow = "chevron_down" if line.is_open else "chevron_right"
             draw_symbol(painter, arrow, QPointF(right - ICON_PX / 2, centre.y()), muted)
-            right -= 2 * ICON_PX
-        elif row.duration:
+        if line.grouped or row.duration:
+            right -= 2 * ICON_PX  # durations line up, with or without an arrow
+        if row.duration:
             right -= metrics.horizontalAdvance(row.duration)
             _write(painter, right, area, row.duration, plain, muted)
             right -= ICON_PX

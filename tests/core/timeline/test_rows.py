@@ -149,9 +149,10 @@ def test_different_errors_stay_and_repeats_join_their_first_row() -> None:
         driver.frame(THREE[0 if text else place % 3], "error" if text else "snapshot", data)
     rows = build_live_timeline(driver.observations).newest(Query(frozenset({RowKind.ERRORS, RowKind.SNAPSHOTS})), 10)
     assert [(row.text, len(repeats)) for row, repeats in group_repeats(rows, UTC)] == [
+        ("node3 took a snapshot at index 105", 1),
         ("node1 reported an error: try again", 1),
         ("node1 reported an error 2 times: timeout (until 08:00:07)", 2),
-        ("3 snapshots of node2 and node3, until 08:00:06", 3),
+        ("2 snapshots of node2 and node3, since 08:00:02", 2),
         ("node1 reported an error: no space left", 1),
     ]
 

@@ -287,7 +287,7 @@ def test_long_text_does_not_cover_duration(driver: ListDriver) -> None:
         short_image, long_image = (
             driver.render(RowGroup(row(1, duration="12 s", rest=rest), members)) for rest in ("", "l" * 400)
         )
-        right_edge = short_image.rect().adjusted(short_image.width() - 52, 0, 0, 0)
+        right_edge = short_image.rect().adjusted(short_image.width() - 80, 0, 0, 0)
 
         assert short_image != long_image
         assert short_image.copy(right_edge) == long_image.copy(right_edge) != driver.render().copy(right_edge)
