@@ -170,8 +170,9 @@ async def test_all_message_fields_are_shown(server: SpecServer, window: MainWind
 
 
 async def test_topic_toggle_updates_subscription(server: SpecServer, window: MainWindow) -> None:
-    click(window.panels.header.subscriptions)
-    latency_switch = next(switch for switch in window.findChildren(TopicSwitch) if switch.accessibleName() == "Latency")
+    latency_switch = next(
+        switch for switch in window.findChildren(TopicSwitch) if switch.accessibleName() == "Latency subscription"
+    )
 
     click(latency_switch)
 

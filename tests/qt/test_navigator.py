@@ -241,7 +241,7 @@ async def test_no_control_of_a_replay_reaches_the_cluster(
     ):
         assert not action.isEnabled()
         assert action.toolTip() == "Not available in a recording: it is not connected to a cluster."
-    assert paused_window.panels.header.subscriptions.isHidden()
+    assert paused_window.panels.subscriptions.isHidden()
     assert not paused_window.commands["subscriptions.status"].isEnabled()
     header = paused_window.panels.header
     for panel in (paused_window.panels.banner, header, paused_window.panels.nodes):

@@ -94,7 +94,7 @@ async def check(window: MainWindow, name: str, *, keeps_pointer: bool = False) -
         user.point(panels.header.cluster)
     await settle(window)
     parts = panels.nodes, panels.charts, panels.timeline, panels.graph_list
-    check_scene(name, panels.header.range, panels.header.subscriptions, *parts, picture=panels.side.splitter.widget(0))
+    check_scene(name, panels.header.range, panels.subscriptions, *parts, picture=panels.side.splitter.widget(0))
 
 
 def check_menu(name: str) -> QMenu:
@@ -124,8 +124,13 @@ async def test_from_a_spike_to_its_message(window: MainWindow) -> None:
     user.click_row(table, table.model().index(2, 1))
     await check(window, "message")
     assert '"p99_value_ms": 900' in window.panels.inspector.text.plain_text
+    size = window.size()
+    window.resize(1_100, size.height())  # too narrow for the list of metrics
+    await settle(window)
     user.click(window.panels.timeline.header.more_graphs)
     user.choose(check_menu("graph-menu"), "sessions")
+    window.resize(size)
+    await settle(window)
     user.click_row(table, table.model().index(0, 0))
     await check(window, "isolated")
 
@@ -157,16 +162,14 @@ async def test_selection_survives_new_rows_and_export(window: MainWindow, night:
 
 @pytest.mark.slow
 async def test_silent_node_and_topic_that_is_off_do_not_look_live(window: MainWindow, night: FakeCluster) -> None:
-    button = window.panels.header.subscriptions
-    user.click(button)
+    button = window.panels.subscriptions
     for topic in (Topic.LATENCY, Topic.UPTIME):
-        user.click(button.popover.switches[topic])
+        user.click(button.switches[topic])
     for node in NODES:
         night.sent_subscribe(node, night.monitor.topics)
     report(night, 25, but="node3")
-    button.popover.refresh()
-    check_scene("subscriptions", button.popover, picture=button.popover)
-    user.press(button.popover, "Esc")
+    button.refresh()
+    check_scene("subscriptions", button, picture=button)
     await check(window, "silent")
     night.wait(40)
     window.resize(1_500, 900)

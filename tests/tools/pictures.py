@@ -177,7 +177,7 @@ async def named_parts(window: MainWindow) -> QPixmap:
     title = charts.labels.title_of(charts.graphs[0])
     table = charts.labels.tables[0]
     second = (
-        page.header.subscriptions,
+        page.subscriptions,
         title,
         charts.stack,
         table,
@@ -201,7 +201,7 @@ async def labelled(window: MainWindow) -> QPixmap:
     picture = window.grab()
     with QPainter(picture) as painter:
         _frame(painter, page.header, "Headline")
-        _frame(painter, page.header.subscriptions, "Subscription toggles", is_below=True)
+        _frame(painter, page.subscriptions, "Subscription toggles")
         _frame(painter, page.charts, "Latency graphs")
         _frame(painter, page.nodes, "Status panels", is_below=True)
         _frame(painter, page.timeline, "Timeline")
@@ -228,15 +228,8 @@ def highest_peak(charts: GraphsPanel) -> QModelIndex:
 
 
 async def subscriptions(window: MainWindow) -> QPixmap:
-    """Capture the window with the subscription toggles, which are a separate top-level window."""
-    button = window.panels.header.subscriptions
-    button.open()
-    await settle(window)
-    picture = window.grab()
-    with QPainter(picture) as painter:
-        painter.drawPixmap(window.mapFromGlobal(button.popover.mapToGlobal(QPoint())), button.popover.grab())
-    button.popover.close()
-    return picture
+    """Capture the row of subscription toggles."""
+    return window.panels.subscriptions.grab()
 
 
 async def settle(window: MainWindow) -> None:

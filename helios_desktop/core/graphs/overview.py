@@ -199,9 +199,11 @@ def _note(
 
     whose = f"on {name}" if min(values) != max(values) else ""
     if top_line.has_rate:
-        rate = f"+{rate_text(top_line.rate)} {whose}".rstrip()
+        rate = f"+{rate_text(top_line.rate)}"
         age_s = at_s - top_line.sent_s
-        return f"{rate}, {rough_age_text(round(age_s * NS))} ago" if age_s > _FRESH_RATE_S else rate
+        if age_s > _FRESH_RATE_S:
+            return f"{rate}, {rough_age_text(round(age_s * NS))} ago"
+        return f"{rate} {whose}".rstrip()
 
     unsent_s = at_s - max(line.sent_s for line in lines)
     if definition.metric.kind == "counter" and unsent_s >= overdue_s:

@@ -41,8 +41,8 @@ class ClusterAlert(Struct, frozen=True):
 
     @property
     def is_new(self) -> bool:
-        """Whether the alert is about an incident that the user has not seen yet."""
-        return self.alert.kind == "incident" and not self.is_seen
+        """Whether the alert is about an incident that ended without the user seeing it."""
+        return self.alert.kind == "incident" and self.alert.until_ns is not None and not self.is_seen
 
     @property
     def is_open(self) -> bool:
@@ -106,6 +106,13 @@ class Alerting(QObject):
             cluster.seen = {alert.number for alert in cluster.alerting.all}
             self.changed.emit()
 
+    def note_input(self, opened: OpenCluster) -> None:
+        """Record a click or key press in a cluster's view, which shows that the user saw its ongoing incidents."""
+        cluster = self._clusters.get(opened)
+        if cluster is not None and opened.monitor is not None:
+            cluster.last_input_ns = opened.monitor.now_ns()
+            cluster.mark_attended()
+
     def stop(self) -> None:
         """Stop alerting for all clusters."""
         self._stop()
@@ -152,6 +159,7 @@ class Alerting(QObject):
 
     def _update(self, cluster: "_Cluster") -> None:
         cluster.find_events()
+        cluster.mark_attended()  # an alert fires some seconds after its incident starts
         self.changed.emit()
 
 
@@ -165,11 +173,17 @@ class _Cluster:
         self.alerting = alerting
         self.delivery: asyncio.Task[None] | None = None
         self.seen: set[int] = set()
+        self.last_input_ns = 0
         self._events: dict[int, int | None] = {}
 
     def entry(self, alert: Alert) -> ClusterAlert:
         """Wrap `alert` in a `ClusterAlert` with its event number and seen flag."""
         return ClusterAlert(self.opened, alert, self._events.get(alert.number), alert.number in self.seen)
+
+    def mark_attended(self) -> None:
+        """Mark the active alerts as seen if the user has used the cluster's view since they began."""
+        active_alerts = (alert for alert in self.alerting.all if alert.until_ns is None)
+        self.seen.update(alert.number for alert in active_alerts if alert.since_ns <= self.last_input_ns)
 
     def find_events(self) -> None:
         """Cache the timeline event number of each new alert, and discard the state of alerts that were removed."""

@@ -50,6 +50,7 @@ class AlertController:
         self.tray.message_clicked.connect(self._go_to)
         self.tray.quit_requested.connect(window.close)
         window.incidents_seen.connect(self.alerting.mark_seen)
+        window.cluster_used.connect(self.alerting.note_input)
         dialog = window.settings_controller
         dialog.opening.connect(lambda: dialog.show_notification_problem(self.desktop.problem))
 

@@ -8,7 +8,7 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QAbstractButton, QMainWindow
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
-from helios_desktop.qt.commands.actions import Action, MenuSection
+from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.commands.commands import SEARCH_KEYS, Commands, Menus
 from helios_desktop.qt.commands.help_dialogs import about_box, open_docs
 from helios_desktop.qt.commands.palette import Palette
@@ -73,6 +73,15 @@ class CommandController:
                 place=MenuSection.SEARCH,
                 keys=SEARCH_KEYS,
                 tip=tip,
+            ),
+            Action(
+                id="time.go",
+                title="Go to &time…",
+                run=self.palette.ask_time,
+                place=MenuSection.SEARCH,
+                tip="Show the cluster as it was at a time that you type or paste",
+                needs=needs_data,
+                synonyms="jump timestamp date",
             ),
             Action(
                 id="help.docs",

@@ -288,9 +288,19 @@ class Palette(QFrame):
             self._leave()
             return
 
-        self._previous_focus = QApplication.focusWidget()
+        entries = [entry for source in self._sources for entry in source()]
+        self._open("Search for an action, a node, a cluster, a note…", entries)
+
+    def ask_time(self) -> None:
+        """Open the palette for entering a time only."""
+        self._open("Go to a time, such as 10:30 or 2026-12-23 10:30:00 UTC", [])
+
+    def _open(self, placeholder: str, entries: Sequence[PaletteEntry]) -> None:
+        if not self.isVisible():
+            self._previous_focus = QApplication.focusWidget()
         self.field.clear()
-        self.model.show([entry for source in self._sources for entry in source()], self._recent)
+        self.field.setPlaceholderText(placeholder)
+        self.model.show(entries, self._recent)
         self._select(_FIRST_ENTRY_ROW)
 
         self._window.installEventFilter(self)
@@ -403,7 +413,6 @@ class Palette(QFrame):
         self.setAccessibleName("Command palette")
 
         self.field.setProperty("kind", "bare")
-        self.field.setPlaceholderText("Search for an action, a node, a cluster, a note…")
         self.field.setAccessibleName("Search")
         self.field.textChanged.connect(self._search)
 

@@ -288,11 +288,15 @@ def time_entries(
         return
 
     problem = ""
-    if at_ns < first_ns:
+    if at_ns < first_ns // NS * NS:  # displayed times are rounded down
         problem = f"The data starts at {date_time_text(first_ns, style)}."
     elif at_ns > last_ns:
         problem = f"The data ends at {date_time_text(last_ns, style)}."
-    yield entry(partial(go_to, at_ns), detail=date_time_text(at_ns, style, with_zone=True), disabled_reason=problem)
+    yield entry(
+        partial(go_to, max(at_ns, first_ns)),
+        detail=date_time_text(at_ns, style, with_zone=True),
+        disabled_reason=problem,
+    )
 
 
 def incident_entries(

@@ -6,8 +6,9 @@ from functools import partial
 from typing import Final
 
 from msgspec import structs
-from PySide6.QtCore import QTimer
-from PySide6.QtWidgets import QWidget
+from PySide6.QtCore import QEvent, QObject, QTimer
+from PySide6.QtGui import QShowEvent
+from PySide6.QtWidgets import QLabel, QWidget
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.connection_types import GATEWAY
@@ -21,15 +22,17 @@ from helios_desktop.qt.connect.config_builder import FieldError, make_config, va
 from helios_desktop.qt.connect.connect_form import ConnectForm
 from helios_desktop.qt.connect.fields import FIELD_PX, LABEL_PX
 from helios_desktop.qt.connect.stored_credentials import StoredCredentials
+from helios_desktop.qt.style.dimensions import scaled
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.buttons import make_button
-from helios_desktop.qt.widgets.dialogs import PADDING, ModalDialog
+from helios_desktop.qt.widgets.dialogs import PADDING, WIDE, ModalDialog, resize_to_screen
 from helios_desktop.qt.widgets.labels import make_note, show_tip
 from helios_desktop.qt.widgets.layouts import hbox, scroll_area
 from helios_protocol.topics import ALL_TOPICS
 from helios_system.tasks import Tasks
 
-_HEIGHT: Final = 580
+_MIN_HEIGHT: Final = 300
+_FORM_PX: Final = LABEL_PX + FIELD_PX + PADDING - PAD + 4
 
 
 @dataclass(frozen=True)
@@ -77,7 +80,12 @@ class ConnectDialog(ModalDialog):
         connects: bool = True,
         run_check: RunCheck = ClusterCheck.run,
     ) -> None:
-        super().__init__("Edit connection" if stored_credentials else "Connect to a cluster", parent, height=_HEIGHT)
+        super().__init__(
+            "Edit connection" if stored_credentials else "Connect to a cluster",
+            parent,
+            width=_FORM_PX + 2 * PADDING + PAD,
+            height=_MIN_HEIGHT,
+        )
         self._saved_clusters = saved_clusters
         self._original = known
         self._stored_credentials = stored_credentials
@@ -310,9 +318,43 @@ class ConnectDialog(ModalDialog):
         # The row's position is not known until the next layout pass.
         QTimer.singleShot(0, row, lambda: self._fields.ensureWidgetVisible(row, 0, PAD))
 
+    def showEvent(self, event: QShowEvent) -> None:
+        """Resize the dialog to its form, within the screen."""
+        super().showEvent(event)
+        self._grow()
+
+    def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+        """Make room when the form or the test results grow."""
+        if event.type() is QEvent.Type.LayoutRequest:
+            self._grow()
+        return super().eventFilter(watched, event)
+
+    def _grow(self) -> None:
+        """Enlarge the dialog to show its content. It never shrinks, because typing clears the test results."""
+        if not self.isVisible():
+            return
+        old_size = self.size()
+        parts: list[QWidget] = [self.form]
+        if any(label.isVisible() and label.text() for label in self.test.findChildren(QLabel)):
+            parts.append(self.test)
+            resize_to_screen(self, max(self.width(), scaled(WIDE)), self.height())
+
+        needed_px = max(
+            part.heightForWidth(part.width()) if part.hasHeightForWidth() else part.sizeHint().height()
+            for part in parts
+        )
+        missing_px = needed_px + PAD - self._fields.height()
+        if missing_px > 0:
+            resize_to_screen(self, self.width(), self.height() + missing_px)
+
+        if self.size() != old_size:
+            overhang = self.frameGeometry().bottomRight() - self.screen().availableGeometry().bottomRight()
+            self.move(self.x() - max(0, overhang.x()), self.y() - max(0, overhang.y()))
+
     def _build(self) -> None:
-        self._fields.setFixedWidth(LABEL_PX + FIELD_PX + PADDING - PAD + 4)
+        self._fields.setFixedWidth(_FORM_PX)
         results = scroll_area(self.test)
+        results.setMinimumWidth(1)  # the dialog widens when there are results
 
         self.body.setContentsMargins(PADDING, PADDING, PADDING, 0)
         self.body.setSpacing(0)
@@ -326,6 +368,8 @@ class ConnectDialog(ModalDialog):
         cancel = make_button("Cancel", self.reject)
         self.add_buttons(cancel, self.accept_button, left=(self.test.button, self.test.copy))
 
+        self.form.installEventFilter(self)
+        self.test.installEventFilter(self)
         self.finished.connect(self.test.stop)
         self.form.changed.connect(self.test.clear)
         self.form.revealed.connect(self._reveal)

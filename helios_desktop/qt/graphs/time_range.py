@@ -129,13 +129,6 @@ class VisibleRange(QObject):
         """Whether all data is shown."""
         return self.selected is None and self.shown_length_s == EVERYTHING
 
-    @property
-    def chosen_length_s(self) -> int | None:
-        """The window duration that the user explicitly chose, or None if none was chosen or all data is shown."""
-        if not self._is_chosen or self.shown_length_s == EVERYTHING:
-            return None
-        return self.shown_length_s
-
     def follow(self, length_s: int) -> None:
         """Show the last `length_s` seconds, and persist the choice. Pass `EVERYTHING` to show all data."""
         self._settings.setValue(_SETTING, length_s)

@@ -17,6 +17,7 @@ from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header
 from helios_desktop.core.export.event_source import EventSource, TimelineCache, source_of
 from helios_desktop.core.export.exporter import ExportRequest, count_rows, first_lines, read_header, write_export
 from helios_desktop.core.export.formats import FORMATS, Format, format_of
+from helios_desktop.core.model.event_filter import TimeWindow
 from helios_desktop.core.model.formatting import TimeStyle, count_text, row_time_text, size_text
 from helios_desktop.core.model.text_utils import as_sentence
 from helios_desktop.core.system.atomic_file import ExportError
@@ -50,6 +51,7 @@ class ExportDialog(BaseSaveDialog):
         tasks: The task group for counting, previewing and writing.
         query: The rows to export by default. The user can also drop the query's time range or export all rows.
         parent: The parent widget.
+        graphs_range: The time range that the graphs show, which is offered as a scope.
         selected_rows: The timeline selection, offered as *Selected rows* unless it is empty.
 
     Raises:
@@ -63,6 +65,7 @@ class ExportDialog(BaseSaveDialog):
         query: Query,
         parent: QWidget | None = None,
         *,
+        graphs_range: TimeWindow | None = None,
         selected_rows: Sequence[Row] = (),
     ) -> None:
         source = view.source
@@ -86,11 +89,13 @@ class ExportDialog(BaseSaveDialog):
         self._row_size = 0.0
         self._line_count = 0
 
-        query_without_range = replace(query, filter=replace(query.filter, since_ns=None, until_ns=None))
-        self._queries = list(dict.fromkeys((query, query_without_range, Query(ALL_KINDS))))
+        history_query = _within(query, TimeWindow())
+        graphs_query = None if graphs_range is None else _within(query, graphs_range)
+        self._queries = list(dict.fromkeys(filter(None, (query, graphs_query, history_query, Query(ALL_KINDS)))))
         if selected_rows:
             self._queries.insert(1, query.restricted_to(selected_rows))
-        self.scopes = [QRadioButton(_scope_text(scope, view).replace("&", "&&")) for scope in self._queries]
+        labels = (_scope_text(scope, view, is_graphs_range=scope == graphs_query) for scope in self._queries)
+        self.scopes = [QRadioButton(label.replace("&", "&&")) for label in labels]
         self.counts = [make_label(kind="faint") for _query in self._queries]
 
         self.formats = SegmentedControl({name: choice.label for name, choice in FORMATS.items()})
@@ -177,9 +182,11 @@ class ExportDialog(BaseSaveDialog):
 
     async def _preview(self, request: ExportRequest) -> None:
         # Markdown groups repeats, so its row count is known only after rendering.
-        limit = MAX_COPIED if request.format is Format.MARKDOWN else _PREVIEW_ROWS
+        is_markdown = request.format is Format.MARKDOWN
+        limit = MAX_COPIED if is_markdown else _PREVIEW_ROWS
         try:
             lines = await self._lines(request, limit)
+            summary = await in_thread(partial(read_header, self._source, request)) if is_markdown else ""
         except ExportError as error:
             self.preview.setPlainText(str(error))
             self.preview_note.clear()
@@ -190,7 +197,7 @@ class ExportDialog(BaseSaveDialog):
         elif request.format is Format.CSV:
             text = _as_table(lines[:_PREVIEW_ROWS])
         else:
-            text = "".join(lines[:_PREVIEW_ROWS]).rstrip()
+            text = summary + "".join(lines[:_PREVIEW_ROWS]).rstrip()
         self.preview.setPlainText(text)
         self.save_button.setEnabled(bool(lines) and not self.is_writing)
         self.copy.setEnabled(bool(lines))
@@ -292,7 +299,11 @@ class ExportDialog(BaseSaveDialog):
         self.path.textChanged.connect(self._name_changed)
 
 
-def _scope_text(query: Query, view: ViewContext) -> str:
+def _within(query: Query, window: TimeWindow) -> Query:
+    return replace(query, filter=replace(query.filter, since_ns=window.since_ns, until_ns=window.until_ns))
+
+
+def _scope_text(query: Query, view: ViewContext, *, is_graphs_range: bool) -> str:
     """Describe a query's scope, such as `Elections and membership with “node2”, 02:10:00 to 03:10:00`."""
     if query.keys is not None:
         return "Selected rows"
@@ -324,6 +335,8 @@ def _scope_text(query: Query, view: ViewContext) -> str:
         period = f"until {until}"
     else:
         period = "in the whole recording"
+    if is_graphs_range:
+        period += " (the graphs' range)"
     return f"{subject[0].upper()}{subject[1:]}, {period}"
 
 

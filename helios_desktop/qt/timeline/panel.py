@@ -9,7 +9,7 @@ from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event_filter import PatternError
+from helios_desktop.core.model.event_filter import PatternError, TimeWindow
 from helios_desktop.core.model.formatting import clock_style, count_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.times import RangeS
@@ -40,7 +40,7 @@ class TimelinePanel(QWidget):
     Args:
         view: The shared view state.
         tasks: The task group for loads and exports.
-        length_s: A function that returns the length of the time range chosen for the graphs, or None for no limit.
+        length_s: A function that returns the length of the graphs' time range, which exports offer, or 0 for all data.
         data_range_s: A function that returns the time range of all data.
     """
 
@@ -51,12 +51,13 @@ class TimelinePanel(QWidget):
     """Emitted when the user clicks the new incident count."""
 
     def __init__(
-        self, view: ViewContext, tasks: Tasks, length_s: Callable[[], int | None], data_range_s: Callable[[], RangeS]
+        self, view: ViewContext, tasks: Tasks, length_s: Callable[[], int], data_range_s: Callable[[], RangeS]
     ) -> None:
         super().__init__()
         self._view = view
         self._tasks = tasks
         self._length_s = length_s
+        self._data_range_s = data_range_s
 
         self.header = TimelineHeader(view, data_range_s)
         self.titles = ColumnTitles()
@@ -128,24 +129,24 @@ class TimelinePanel(QWidget):
 
     @property
     def query(self) -> Query:
-        """The current query, built from the row kind buttons, the search field and the graphs' time range.
+        """The current query, built from the row kind buttons, the search field and the selected time range.
 
         A `since:` or `until:` term in the search field overrides the graphs' range.
         """
         event_filter = self.header.applied_filter
-        if event_filter.since_ns is None and event_filter.until_ns is None:
-            since_ns, until_ns = self._range_ns()
-            event_filter = replace(event_filter, since_ns=since_ns, until_ns=until_ns)
+        if (range_ns := self.header.selected_range_ns) is not None:
+            event_filter = replace(event_filter, since_ns=range_ns[0], until_ns=range_ns[1])
         return Query(self.header.chips.kinds, event_filter)
 
-    def _range_ns(self) -> tuple[EpochNs | None, EpochNs | None]:
+    def _graphs_range(self) -> TimeWindow:
         nav_state = self._view.nav_state
         if nav_state.range_s is not None:
-            return round(nav_state.range_s[0] * NS), round(nav_state.range_s[1] * NS)
+            return TimeWindow(round(nav_state.range_s[0] * NS), round(nav_state.range_s[1] * NS))
         if length_s := self._length_s():
-            end_ns = nav_state.paused_ns or self._view.end_ns
-            return end_ns - length_s * NS, None
-        return None, None
+            since_ns = (nav_state.paused_ns or self._view.end_ns) - length_s * NS
+        else:
+            since_ns = int(self._data_range_s()[0]) * NS
+        return TimeWindow(since_ns, nav_state.paused_ns)
 
     def incidents(self) -> Sequence[Incident]:
         """Return all incidents, oldest first, regardless of the filter."""
@@ -237,7 +238,14 @@ class TimelinePanel(QWidget):
         """Open the export dialog without blocking. Return the dialog, or None if there is no source."""
         if self._view.source is None:
             return None
-        dialog = ExportDialog(self._view, self._tasks, self.query, self, selected_rows=self.rows.selected_rows())
+        dialog = ExportDialog(
+            self._view,
+            self._tasks,
+            self.query,
+            self,
+            graphs_range=self._graphs_range(),
+            selected_rows=self.rows.selected_rows(),
+        )
         dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         dialog.open()
         return dialog

@@ -115,7 +115,7 @@ class RowList(QListView):
                 continue
             row = next(filter(is_wanted, line.grouped or (line.row,)), None)
             if row is not None:
-                if line.grouped and not line.is_open:
+                if row.key != line.key and not line.is_open:
                     self._model.toggle(line)
                 self._select(row.key)
                 self.scrollTo(self.currentIndex())  # Qt does that only if the current row has changed
@@ -218,7 +218,7 @@ class RowList(QListView):
         self._select(line.key)
         if line.grouped:
             self._model.toggle(line)
-        else:
+        if not line.grouped or line.row.fault is not None:
             self.opened.emit(line.row)
 
     def _pressed_line(self, event: QMouseEvent) -> Line | None:

@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QFrame, QGridLayout, QPushButton, QWidget
 from helios_desktop.core.cluster.ingest.connection_stats import is_reported_down
 from helios_desktop.core.cluster.state import observers_by_node
 from helios_desktop.core.config.cluster_config import DemoAccess, DemoError
-from helios_desktop.core.model.formatting import age_text, latency_text
+from helios_desktop.core.model.formatting import latency_text
 from helios_desktop.qt.commands.palette_entries import PaletteEntry
 from helios_desktop.qt.style.dimensions import MARGIN
 from helios_desktop.qt.style.style_sheet import GAP
@@ -41,6 +41,7 @@ class NodeFault(NamedTuple):
     Attributes:
         id: The identifier of the fault and its button.
         name: The button text.
+        undo: The button text while the fault is active. `{node}` is the node's name.
         tip: The button's tooltip.
         begin: The command that injects the fault, without the node argument.
         end: The command that clears the fault, without the node argument. None if the fault can only be cleared by
@@ -50,6 +51,7 @@ class NodeFault(NamedTuple):
 
     id: str
     name: str
+    undo: str
     tip: str
     begin: Command
     end: Command | None
@@ -80,8 +82,8 @@ class DemoPanel(QWidget):
         self._tasks = tasks
         view.source_changed.connect(self._follow_source)
         self._node = ""
-        self._since_ns: dict[tuple[str, str], int] = {}
-        """Start time of each active fault, keyed by fault ID and node."""
+        self._active_faults: set[tuple[str, str]] = set()
+        """The (fault ID, node) pair of each active fault."""
         self._speed = _SPEEDS[0]
 
         self.title = "Faults"
@@ -110,16 +112,15 @@ class DemoPanel(QWidget):
             return
         if demo.url != self.address.text():
             self._speed = _SPEEDS[0]
-            self._since_ns.clear()
+            self._active_faults.clear()
             show_text(self.address, demo.url)
         show_text(self.error, "")
         self.refresh()
         self.refresh_leader()
 
     def refresh(self) -> None:
-        """Update the list of nodes and the duration of each fault."""
+        """Update the list of nodes and the state of each fault."""
         state = self._view.latest
-        now_ns = self._view.end_ns
         if list(state.nodes) != list(self.nodes):
             self._show_nodes(list(state.nodes))
         for node, button in self.nodes.items():
@@ -128,8 +129,9 @@ class DemoPanel(QWidget):
             button.setChecked(node == self._node)
 
         for fault in FAULTS:
-            since_ns = self._since_ns.get((fault.id, self._node))
-            self.buttons[fault.id].show_state(fault.name, _on_for_text(since_ns, now_ns))
+            is_active = (fault.id, self._node) in self._active_faults
+            text = fault.undo.format(node=self._node) if is_active else fault.name
+            self.buttons[fault.id].show_state(text, is_active=is_active)
         self.buttons["speed"].show_state(f"Speed: {self._speed}×")
         show_text(self._node_heading, f"Commands to {self._node}")
         self.error.setVisible(bool(self.error.text()))
@@ -157,7 +159,7 @@ class DemoPanel(QWidget):
         for node in self._view.latest.nodes:
             for fault in FAULTS:
                 run = partial(self._toggle, fault, node)
-                is_on = (fault.id, node) in self._since_ns
+                is_on = (fault.id, node) in self._active_faults
                 yield entry(f"fault.{fault.id}.{node}", f"{fault.name}: {node}", run=run, is_on=is_on)
             for key in ("transfer", "snapshot", "remove"):
                 run = partial(self._send, [{"fault": key, "node": node}])
@@ -189,7 +191,7 @@ class DemoPanel(QWidget):
 
         if self._node not in self.nodes:
             self._node = nodes[0] if nodes else ""
-        self._since_ns = {(fault, node): at_ns for (fault, node), at_ns in self._since_ns.items() if node in nodes}
+        self._active_faults = {(fault, node) for fault, node in self._active_faults if node in nodes}
 
     def _choose(self, node: str) -> None:
         self._node = node
@@ -201,17 +203,17 @@ class DemoPanel(QWidget):
         stopped = self._stopped_node()
         leader = self._view.latest.health.leader
         if stopped is not None:
-            self._send([{"fault": "start", "node": stopped}], lambda: self._since_ns.pop(("stop", stopped), None))
+            self._send([{"fault": "start", "node": stopped}], lambda: self._active_faults.discard(("stop", stopped)))
         elif leader is not None:
             stop = {"fault": "stop", "node": leader}
-            self._send([stop], lambda: self._since_ns.update({("stop", leader): self._view.end_ns}))
+            self._send([stop], lambda: self._active_faults.add(("stop", leader)))
 
     def _toggle(self, fault: NodeFault, node: str = "") -> None:
         """Toggle a fault on `node`, which defaults to the selected node."""
         node = node or self._node
         key = fault.id, node
-        if key not in self._since_ns:
-            self._send([fault.command(node)], lambda: self._since_ns.update({key: self._view.end_ns}))
+        if key not in self._active_faults:
+            self._send([fault.command(node)], lambda: self._active_faults.add(key))
             return
 
         commands: list[Command]
@@ -221,18 +223,18 @@ class DemoPanel(QWidget):
             # The network can only be healed as a whole, so re-inject the other faults afterwards.
             commands = [{"fault": "heal"}]
             faults_by_id = {fault.id: fault for fault in FAULTS}
-            for other_id, other_node in self._since_ns:
+            for other_id, other_node in self._active_faults:
                 if (other_id, other_node) != key and other_id != "stop":
                     commands.append(faults_by_id[other_id].command(other_node))
-        self._send(commands, lambda: self._since_ns.pop(key, None))
+        self._send(commands, lambda: self._active_faults.discard(key))
 
     def _heal_all(self) -> None:
         """Clear all network faults and start all stopped nodes."""
-        stopped = {node for name, node in self._since_ns if name == "stop"}
+        stopped = {node for name, node in self._active_faults if name == "stop"}
         stopped |= {member.id for member in self._view.latest.health.members.values() if member.is_lost}
         commands = [{"fault": "heal"}, *({"fault": "start", "node": node} for node in sorted(stopped))]
         # A node that was only partitioned is already running, so ignore errors from starting it.
-        self._send(commands, self._since_ns.clear, is_strict=False)
+        self._send(commands, self._active_faults.clear, is_strict=False)
 
     def _change_speed(self) -> None:
         speed = _SPEEDS[(_SPEEDS.index(self._speed) + 1) % len(_SPEEDS)]
@@ -351,26 +353,18 @@ class FaultButton(QPushButton):
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
         self.clicked.connect(lambda _is_checked: run())
 
-    def show_state(self, text: str, duration: str = "") -> None:
-        """Update the button's text and its highlight.
-
-        Args:
-            text: The name of the fault.
-            duration: The time since the fault was injected, such as `12 s`, or "" if it is inactive.
-        """
-        self.setText(f"{text}: {duration}" if duration else text)
-        self.setAccessibleName(f"{text}, on" if duration else text)
-        show_kind(self, "on" if duration else "")
-
-
-def _on_for_text(since_ns: int | None, now_ns: int) -> str:
-    return "" if since_ns is None else f"on, {age_text(now_ns - since_ns)}"
+    def show_state(self, text: str, *, is_active: bool = False) -> None:
+        """Update the button's text, and highlight it while its fault is active."""
+        self.setText(text)
+        self.setAccessibleName(text)
+        show_kind(self, "on" if is_active else "")
 
 
 FAULTS: Final = (
     NodeFault(
         id="stop",
         name="Stop",
+        undo="Restart {node}",
         tip="Stop the process. Its disk is kept.",
         begin={"fault": "stop"},
         end={"fault": "start"},
@@ -378,6 +372,7 @@ FAULTS: Final = (
     NodeFault(
         id="partition",
         name="Partition",
+        undo="Reconnect",
         tip="Block all traffic between this node and the others",
         begin={"fault": "partition"},
         end=None,
@@ -386,6 +381,7 @@ FAULTS: Final = (
     NodeFault(
         id="outbound",
         name="Block outbound",
+        undo="Unblock outbound",
         tip="Drop everything that this node sends. It still receives messages.",
         begin={"fault": "partition", "one_way": True},
         end=None,
@@ -394,6 +390,7 @@ FAULTS: Final = (
     NodeFault(
         id="slow",
         name=f"Add {latency_text(SLOW_MS)} latency",
+        undo="Remove latency",
         tip="Delay all messages from and to this node",
         begin={"fault": "slow", "delay_ms": SLOW_MS},
         end={"fault": "slow", "delay_ms": 0},

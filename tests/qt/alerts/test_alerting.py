@@ -92,7 +92,7 @@ def test_alert_is_open_until_it_is_resolved_and_seen(driver: AlertsDriver, live:
     cluster = driver.open(live)
     lose_leader(live)
     wait(5, live)
-    assert [(alert.is_new, alert.is_open) for alert in driver.alerting.all] == [(True, True)]
+    assert [(alert.is_new, alert.is_open) for alert in driver.alerting.all] == [(False, True)]
     driver.alerting.mark_seen(cluster)
     assert [(alert.is_new, alert.is_open) for alert in driver.alerting.all] == [(False, True)]
     recover(live)

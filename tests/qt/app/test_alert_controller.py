@@ -9,6 +9,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
+from PySide6.QtCore import Qt
+from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QLabel
 
 from helios_desktop.core.alerts.mutes import Mutes
@@ -204,3 +206,23 @@ async def test_new_count_opens_incident(driver: WindowDriver, live: FakeCluster)
     assert window.view.incident is not None
     assert window.view.incident.key == incident.key
     assert button.isHidden()
+
+
+@pytest.mark.parametrize(("input_after_s", "is_missed"), [(None, True), (1, False), (5, False)])
+async def test_only_missed_incident_is_new(
+    driver: WindowDriver, live: FakeCluster, input_after_s: int | None, is_missed: bool
+) -> None:
+    window = driver.host.window
+    header = window.panels.timeline.header
+    window.view.navigator.show(driver.open(live))
+    lose_leader(live)
+
+    for second in range(1, 6):
+        wait(1, live)
+        if second == input_after_s:
+            QTest.mouseClick(header, Qt.MouseButton.LeftButton)
+    assert header.unseen_button.isHidden()
+    recover(live)
+    QTest.mouseClick(header, Qt.MouseButton.LeftButton)
+
+    assert header.unseen_button.isHidden() is not is_missed

@@ -11,7 +11,7 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.support.qt.app import Start
-from tests.support.qt.user import click, fill, press
+from tests.support.qt.user import click, fill
 from tests.support.spec_server import PASSWORD, USERNAME, spec_server
 from tests.support.waiting import until
 
@@ -43,28 +43,19 @@ async def test_prompts_for_password_and_keeps_subscriptions(
         last.write(LastSession((LastCluster(is_shown=True), LastCluster(cluster))))
         async with start() as window:
             await log_in(window, name)
-            button = window.panels.header.subscriptions
-            click(button)
-            click(button.popover.switches[Topic.LATENCY])
-            press(button.popover, "Esc")
+            bar = window.panels.subscriptions
+            click(bar.switches[Topic.LATENCY])
         async with start() as window:
             await log_in(window, name)
-            button = window.panels.header.subscriptions
+            bar = window.panels.subscriptions
             banner = window.panels.banner
-            assert button.topics == ALL_TOPICS - {Topic.LATENCY}
-            click(button)
-            click(button.popover.switches[Topic.UPTIME])
-            press(button.popover, "Esc")
+            assert bar.topics == ALL_TOPICS - {Topic.LATENCY}
+            click(bar.switches[Topic.UPTIME])
             await until(banner.add.isVisible)
             fill(banner.addresses, other.url)
             click(banner.add)
-            await until(
-                lambda: len(window.view.state.observers) == 2 and button.monitor is not None and button.isVisible()
-            )
-            assert button.topics == ALL_TOPICS - {Topic.LATENCY, Topic.UPTIME}
-            window.resize(window.minimumSize())
-            window.throttle.refresh()
-            assert button.text() == f"{len(Topic) - 2} of {len(Topic)}"
+            await until(lambda: len(window.view.state.observers) == 2 and bar.monitor is not None and bar.isVisible())
+            assert bar.topics == ALL_TOPICS - {Topic.LATENCY, Topic.UPTIME}
 
 
 async def test_every_cluster_that_needs_a_password_is_named(start: Start, last: SessionFile) -> None:

@@ -206,7 +206,7 @@ def test_faults_draw_bars_and_tint_plots(panel: GraphsPanel, live: FakeCluster) 
         return pytest.approx([pixel_at_time(panel, START_S + at_s).x() for at_s in times_s], abs=4)  # rounded corners
 
     leader_lane, fault_lane = (row(image, number * plot.style.dimensions.lane) for number in (0, 1))
-    assert filled(leader_lane, DARK.accent_fill) == near(5, 40)
+    assert filled(leader_lane, DARK.leader_fill) == near(5, 40)
     assert filled(fault_lane, DARK.critical_fill) == near(10, 12)
     assert filled(fault_lane, DARK.warning_fill) == near(20, 25, 30, 40)
 

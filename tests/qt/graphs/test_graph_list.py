@@ -137,7 +137,9 @@ async def test_unsubscribed_metric_opens_subscriptions(window: MainWindow, live:
 
 
 @pytest.mark.slow
-async def test_side_panel_collapses_list_into_menu(window: MainWindow) -> None:
+async def test_side_panel_of_narrow_window_collapses_list_into_menu(window: MainWindow) -> None:
+    window.resize(1_100, 800)
+    QApplication.processEvents()
     panels = window.panels
     button = window.panels.timeline.header.more_graphs
     assert panels.graph_list.isVisible() is True

@@ -58,7 +58,7 @@ def test_bar_labels_and_geometry() -> None:
     assert filled(row(image, MIDDLE), DARK.warning_fill) == [700, 999]
 
     # Labels are centred vertically.
-    top, bottom = filled(column(image, 200), DARK.accent_fill)
+    top, bottom = filled(column(image, 200), DARK.leader_fill)
     assert bottom - top > STYLE.dimensions.axis
     assert {text.middle for text in texts} == {(top + bottom) / 2}
 
@@ -68,7 +68,7 @@ def test_no_leader_bar_without_status() -> None:
 
     image, texts = paint(replace(LEADER_STATE, blind_spans=(NoDataSpan(500 * NS, 550 * NS),), off_spans=(status_gap,)))
 
-    assert filled(row(image, MIDDLE), DARK.accent_fill) == [100, 499, 550, 799]
+    assert filled(row(image, MIDDLE), DARK.leader_fill) == [100, 499, 550, 799]
     assert texts[-1].content == "status is turned off"
 
 

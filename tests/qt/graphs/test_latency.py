@@ -227,7 +227,7 @@ def test_isolated_statistic_survives_leader_change(panel: GraphsPanel, live: Fak
     assert [row[0] for row in legend(panel)[1:3]] == ["node2 avg", "node1 avg"]
 
     (commits,) = graph(panel, "commit_rate").lines
-    assert panel.drawn[1].pen_of(commits.line)[0] == panel.view.theme.text, "commits belong to no node"
+    assert panel.drawn[1].pen_of(commits.line)[0] == panel.view.theme.text_secondary, "commits belong to no node"
 
 
 def test_legend_stays_after_unsubscribing(panel: GraphsPanel, live: FakeCluster) -> None:

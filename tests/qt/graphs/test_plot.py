@@ -145,7 +145,7 @@ def test_zero_is_drawn_on_log_scale() -> None:
 def test_curves_avoid_slow_pyqtgraph_settings() -> None:
     plot = make_plot(np.arange(100_000.0))
 
-    (curve,) = (item for item in plot.box.allChildren() if isinstance(item, pg.PlotCurveItem))
+    curve, *_strokes = (item for item in plot.box.allChildren() if isinstance(item, pg.PlotCurveItem))
     assert curve.opts["pen"].widthF() == 1
     assert curve.opts["pen"].isCosmetic() is True
     assert len(curve.getData()[0]) < 2_100
@@ -171,17 +171,16 @@ def test_threshold_position_on_log_scale() -> None:
     plot.draw(plot._layout)
     assert plot._items["rule 0"][-1].value() == pytest.approx(1.5)
 
-    # The curve changes colour where it crosses the threshold.
-    x, y = plot._items["curve"][-1].getData()
-    assert [*(x - START_S), *y] == pytest.approx([3.5, 4, 1.5, 3])
+    assert len({curve.opts["pen"].color().name() for curve in plot._items["curve"]}) == 1
 
 
-def test_line_is_two_device_pixels_on_hidpi(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_line_is_thicker_in_device_pixels_on_hidpi(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(GraphStack, "devicePixelRatioF", lambda _plot: 2.0)
     plot = make_plot(np.ones(99))
 
     shifts = [curve.y() / plot.box.viewPixelSize()[1] for curve in plot._items["curve"]]
-    assert shifts == pytest.approx([0, 0, 0.5], abs=0.01)
+    assert len(shifts) == 5
+    assert max(shifts) - min(shifts) == pytest.approx(1, abs=0.01)
 
 
 def test_grid_marker_and_shading_positions() -> None:

@@ -149,7 +149,7 @@ def test_height_is_constant(header: Header, view: ViewContext, live: FakeCluster
     live.phase("node1", Phase.BACKOFF, Cause.REFUSED)
     header.refresh()
 
-    assert heights | {header.height()} == {100}
+    assert heights | {header.height()} == {90}
 
 
 @pytest.mark.parametrize("width", [640, 700, 800])
@@ -272,7 +272,7 @@ def test_headline_accessibility(
 
     title = header.heading.title
     assert title.font().pixelSize() == 42
-    assert header.height() == 150
+    assert header.height() == 135
     assert QAccessible.queryAccessibleInterface(title).text(QAccessible.Text.Name) == header.headline.text
 
 

@@ -1,8 +1,10 @@
 """Tests for the subscription switches and the effects of turning a topic off."""
 
 import pytest
-from PySide6.QtCore import Qt, QTimer
+from PySide6.QtCore import QEvent, QPoint, Qt
+from PySide6.QtGui import QAccessible
 from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_conditions
@@ -13,17 +15,17 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.monitor.feeds import RelayedFeed
 from helios_desktop.qt.commands.actions import ActionContext
 from helios_desktop.qt.status.header import Header
-from helios_desktop.qt.style.theme import theme_of
-from helios_desktop.qt.subscriptions.toggles import traffic_text
+from helios_desktop.qt.subscriptions.toggles import SubscriptionsBar, traffic_text
 from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.heading import Headline
+from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.wording.connection_text import connection_summary
 from helios_gateway.simulation.engine.faults import Stop
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.support.captured_cluster import FakeGoCluster
 from tests.support.fakes import FakeCluster, show, view_of
 from tests.support.qt.simulated import FakeDemoCluster
-from tests.support.qt.user import click, press
+from tests.support.qt.user import click
 
 
 def header_of(qtbot: QtBot, view: ViewContext) -> Header:
@@ -35,116 +37,111 @@ def header_of(qtbot: QtBot, view: ViewContext) -> Header:
     return header
 
 
-def test_switches_apply_immediately(qtbot: QtBot, live: FakeCluster) -> None:
-    header = header_of(qtbot, view_of(live))
-    click(header.subscriptions)
-    popover = header.subscriptions.popover
+def bar_of(qtbot: QtBot, fake: FakeCluster) -> SubscriptionsBar:
+    bar = SubscriptionsBar(view_of(fake))
+    qtbot.addWidget(bar)
+    bar.resize(1280, 30)
+    bar.refresh()
+    return bar
 
-    click(popover.switches[Topic.UPTIME])
+
+def disabled_reason(bar: SubscriptionsBar) -> str:
+    return bar.create_actions()[0].needs(ActionContext(is_connected=True))
+
+
+def test_switches_apply_immediately(qtbot: QtBot, live: FakeCluster) -> None:
+    bar = bar_of(qtbot, live)
+    switch = bar.switches[Topic.UPTIME]
+
+    click(switch)
     assert live.monitor.topics == ALL_TOPICS - {Topic.UPTIME}
-    assert header.subscriptions.accessibleName() == f"Subscriptions, {len(Topic) - 1} of {len(Topic)}"
 
     live.sent_subscribe("node1", live.monitor.topics)
-    click(popover.none)
-    assert not any(switch.isChecked() for switch in popover.switches.values())
-    assert popover.switches[Topic.UPTIME].traffic == "off since 22:13"
+    bar.refresh()
+    assert "off since 22:13" in switch.toolTip()
 
-    click(popover.all)
+    click(switch)
     assert live.monitor.topics == ALL_TOPICS
 
-    # The popover stays open until Escape is pressed.
-    assert popover.isVisible()
-    QTest.keyClick(popover, Qt.Key.Key_Escape)
-    assert not popover.isVisible()
+
+def test_keyboard_and_screen_reader(qtbot: QtBot, live: FakeCluster) -> None:
+    bar = bar_of(qtbot, live)
+    switch = bar.switches[Topic.LATENCY]
+    interface = QAccessible.queryAccessibleInterface(switch)
+    assert (interface.role(), interface.text(QAccessible.Text.Name)) == (
+        QAccessible.Role.CheckBox,
+        "Latency subscription",
+    )
+
+    QTest.keyClick(switch, Qt.Key.Key_Space)
+
+    assert Topic.LATENCY not in live.monitor.topics
+    assert not switch.isChecked()
 
 
-@pytest.mark.parametrize("by_keyboard", [False, True])
-def test_focus_ring_only_for_keyboard(qtbot: QtBot, live: FakeCluster, by_keyboard: bool) -> None:
-    header = header_of(qtbot, view_of(live))
-    header.setAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange, by_keyboard)
+async def test_turned_off_link_focuses_switch(window: MainWindow, live: FakeCluster) -> None:
+    live.monitor.subscribe(ALL_TOPICS - {Topic.UPTIME})
+    show(window.view, live.monitor)
+    window.throttle.refresh()
 
-    click(header.subscriptions)
-    switch = header.subscriptions.popover.switches[Topic.STATUS]
-    qtbot.waitUntil(switch.hasFocus)
+    window.view.subscriptions_requested.emit()
 
-    assert (switch.grab().toImage().pixelColor(1, switch.height() // 2) == theme_of(switch).accent) is by_keyboard
-    header.subscriptions.popover.close()
+    assert window.focusWidget() is window.panels.subscriptions.switches[Topic.UPTIME]
 
 
-def test_popover_position_and_live_updates(qtbot: QtBot, live: FakeCluster) -> None:
-    view = view_of(live)
-    header = header_of(qtbot, view)
-    button = header.subscriptions
-    popover = header.subscriptions.popover
-    (timer,) = popover.findChildren(QTimer, options=Qt.FindChildOption.FindDirectChildrenOnly)
-    timer.setInterval(1)
+@pytest.mark.parametrize(("size", "row_count"), [((1366, 700), 1), ((1920, 1080), 1), ((900, 700), 2)])
+async def test_switches_stay_in_view(
+    window: MainWindow, live: FakeCluster, size: tuple[int, int], row_count: int
+) -> None:
+    def positions() -> list[QPoint]:
+        window.throttle.refresh()
+        QApplication.sendPostedEvents(None, QEvent.Type.LayoutRequest)
+        window.grab()
+        switches = window.panels.subscriptions.switches.values()
+        assert all(switch.visibleRegion().boundingRect() == switch.rect() for switch in switches)
+        return [switch.mapTo(window, QPoint()) for switch in switches]
 
-    # The popover opens below its button, aligned to the right.
-    click(button)
-    corner = button.mapToGlobal(button.rect().bottomRight())
-    assert popover.geometry().right() == pytest.approx(corner.x(), abs=4)
-    assert popover.y() > corner.y()
-    assert popover.testAttribute(Qt.WidgetAttribute.WA_NoMouseReplay)
+    window.resize(*size)
+    show(window.view, live.monitor)
+    before = positions()
 
-    # Return toggles the first switch.
-    press(popover, "Return")
-    assert live.monitor.topics == ALL_TOPICS - {Topic.STATUS}
+    window.show_error("A message")
+    window.view.navigator.open_node("node1")
 
-    # The traffic text updates while the popover is open.
-    for index in (900, 950, 990):
-        live.frame("node2", "snapshot", {"index": index, "size_bytes": 1})
-        live.wait(3)
-    qtbot.waitUntil(lambda: popover.switches[Topic.SNAPSHOT].traffic == "last 3\xa0s ago")
-
-    # Closing the cluster closes the popover and stops its timer.
-    show(view, None)
-    qtbot.waitUntil(popover.isHidden)
-    assert not timer.isActive()
-
-
-def disabled_reasons(header: Header) -> list[str]:
-    """Return why the popover action and the first topic's action are disabled ("" if enabled)."""
-    return [action.needs(ActionContext(is_connected=True)) for action in header.subscriptions.create_actions()[:2]]
+    assert positions() == before
+    assert len({position.y() for position in before}) == row_count
 
 
 def test_action_toggles_topic(qtbot: QtBot, live: FakeCluster) -> None:
-    header = header_of(qtbot, view_of(live))
-    header.setFixedWidth(900)
-    status = header.subscriptions.create_actions()[1]
-    assert disabled_reasons(header) == ["", ""]
+    bar = bar_of(qtbot, live)
+    status = bar.create_actions()[0]
     assert status.is_on is not None
 
-    # In a narrow header, the button shows a count only while a topic is off.
-    for is_on, text in ((False, f"{len(Topic) - 1} of {len(Topic)}"), (True, "")):
+    for is_on in (False, True):
         status.run()
         assert (Topic.STATUS in live.monitor.topics) == is_on
-        assert status.is_on() == is_on
-        assert header.subscriptions.text() == text
+        assert status.is_on() == bar.switches[Topic.STATUS].isChecked() == is_on
 
 
 def test_etcd_has_no_subscriptions(qtbot: QtBot, fake: FakeCluster) -> None:
     fake.phase("10.0.0.1:2379", Phase.CONNECTING, source="etcd")
     fake.phase("10.0.0.2:2379", Phase.CONNECTING)  # not recognised yet
 
-    header = header_of(qtbot, view_of(fake))
+    bar = bar_of(qtbot, fake)
 
-    assert header.subscriptions.isHidden()
-    assert disabled_reasons(header) == ["Only Helios gateways have subscriptions."] * 2
+    assert bar.isHidden()
+    assert disabled_reason(bar) == "Only Helios gateways have subscriptions."
 
 
 def test_relayed_feed_disables_switches(qtbot: QtBot, live: FakeCluster) -> None:
     live.monitor.subscribe(frozenset())
     live.monitor.feed = RelayedFeed(live.monitor)
-    header = header_of(qtbot, view_of(live))
 
-    click(header.subscriptions)
-    popover = header.subscriptions.popover
-    press(popover, "Return")
+    bar = bar_of(qtbot, live)
 
-    assert all(switch.isChecked() and not switch.isEnabled() for switch in popover.switches.values())
-    assert not popover.all.isVisible()
-    assert not popover.none.isVisible()
-    assert disabled_reasons(header) == ["", popover.note.text()]
+    assert all(switch.isChecked() and not switch.isEnabled() for switch in bar.switches.values())
+    assert "recorder" in disabled_reason(bar)
+    assert disabled_reason(bar) in bar.switches[Topic.STATUS].toolTip()
 
 
 def test_traffic_text_includes_polled_data() -> None:

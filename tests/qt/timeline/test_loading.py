@@ -22,6 +22,7 @@ from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_system.compat import IS_WINDOWS
 from tests.support.fakes import NS, START_S, FakeCluster, select_event, show, strict_tasks, view_of
 from tests.support.qt import user
+from tests.support.qt.user import click
 from tests.support.recordings import NODES, advance_cluster, wait_until_written
 from tests.support.waiting import until
 
@@ -41,7 +42,7 @@ class PanelDriver:
         self.fake = fake
         self.view = view_of(fake)
         self.tasks = strict_tasks()
-        self.length_s: int | None = None
+        self.length_s = 0
         self.events: dict[int, int] = {}
         self.panel = TimelinePanel(self.view, self.tasks, lambda: self.length_s, lambda: (0, 0))
         self.header, self.rows = self.panel.header, self.panel.rows
@@ -163,15 +164,28 @@ async def test_short_list_keeps_older_page(driver: PanelDriver) -> None:
     assert await driver.listed_errors() == descending(STEP, 0)
 
 
-async def test_sliding_range_stops_while_paused(driver: PanelDriver) -> None:
+async def test_graph_length_limits_only_its_export_scope(driver: PanelDriver) -> None:
     driver.length_s = 2
-    await driver.report_errors(range(4))
-    await driver.report_errors([4, 5])
-    assert await driver.listed_errors() == [5, 4, 3]
+    await driver.report_errors(range(6))
+    assert await driver.listed_errors() == descending(5, 0)
 
-    driver.view.navigator.pause()
-    await driver.report_errors([6, 7])
-    assert await driver.listed_errors() == [5, 4, 3]
+    dialog = driver.panel.open_export()
+    assert dialog is not None
+    assert dialog.query == driver.panel.query
+    next(scope for scope in dialog.scopes if "graphs' range" in scope.text()).click()
+    assert dialog.query.filter.since_ns == driver.view.end_ns - 2 * NS
+    dialog.reject()
+
+
+async def test_selected_range_can_be_cleared(driver: PanelDriver) -> None:
+    await driver.report_errors(range(6))
+    driver.view.navigator.select_range((time_of(1) / NS, time_of(3) / NS))
+    await until(lambda: len(driver.panel.page.rows) == 2)
+
+    click(driver.header.clear_range)
+
+    assert await driver.listed_errors() == descending(5, 0)
+    assert driver.header.clear_range.isHidden()
 
 
 async def test_hidden_panel_provides_past_headline(driver: PanelDriver) -> None:
@@ -264,16 +278,13 @@ async def test_scroll_position_after_query_change(driver: PanelDriver) -> None:
 
 @pytest.mark.slow
 async def test_time_range_precedence(driver: PanelDriver) -> None:
-    driver.length_s = 2
     await driver.report_errors(range(6))
-    assert await driver.listed_errors() == [5, 4, 3]
 
-    # A selected range overrides the sliding range.
     driver.view.navigator.select_range((time_of(1) / NS, time_of(3) / NS))
     await until(lambda: len(driver.panel.page.rows) == 2)
     assert await driver.listed_errors() == [2, 1]
 
-    # A range in the filter overrides both.
+    # A range in the filter overrides the selected range.
     for event_filter, numbers in (
         (EventFilter(since_ns=time_of(4)), [5, 4]),
         (EventFilter(until_ns=time_of(2)), [1, 0]),
@@ -330,7 +341,7 @@ async def test_switching_cluster_clears_list(driver: PanelDriver) -> None:
 
 
 @pytest.mark.slow
-async def test_replay_respects_range_length(recorded: FakeCluster, driver: PanelDriver) -> None:
+async def test_replay_ignores_range_length(recorded: FakeCluster, driver: PanelDriver) -> None:
     driver.fake = recorded
     await driver.report_errors(range(200, 205))
     show(driver.view, await open_replay(await wait_until_written(recorded), recorded.monitor.config))
@@ -342,7 +353,7 @@ async def test_replay_respects_range_length(recorded: FakeCluster, driver: Panel
     driver.length_s = 3
     driver.panel.show_query()
     select_event(driver.view, driver.events[201])
-    assert await driver.listed_errors() == descending(204, 201)
+    assert await driver.listed_errors() == descending(204, 200)
     assert driver.selected_events == [driver.events[201]]
 
 

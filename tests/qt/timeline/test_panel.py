@@ -326,8 +326,8 @@ async def test_only_explicit_range_limits_rows(driver: WindowDriver) -> None:
 
     driver.window.panels.charts.range.follow(300)
     await driver.settle()
-    assert [text.split()[-1] for text in driver.texts] == ["new"]
-    assert chip.text() == "Errors 1"
+    assert [text.split()[-1] for text in driver.texts] == ["new", "old"]
+    assert chip.text() == "Errors 2"
 
     driver.window.panels.charts.range.select(old_s - 5, old_s + 5)
     await until(lambda: [text.split()[-1] for text in driver.texts] == ["old"])

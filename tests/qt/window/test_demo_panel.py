@@ -14,7 +14,7 @@ from tests.support.waiting import until
 
 
 def is_on(button: FaultButton) -> bool:
-    return button.accessibleName().endswith(", on")
+    return bool(button.property("kind") == "on")
 
 
 @pytest.fixture
@@ -30,18 +30,13 @@ async def panel(view: ViewContext, live: FakeCluster, demo: FakeDemo) -> AsyncIt
     demo_panel.deleteLater()
 
 
-async def test_fault_stays_on_for_its_node_and_shows_for_how_long(
-    panel: DemoPanel, demo: FakeDemo, live: FakeCluster
-) -> None:
+async def test_fault_stays_on_for_its_node_and_offers_to_end_it(panel: DemoPanel, demo: FakeDemo) -> None:
     click(panel.nodes["node3"])
     button = panel.buttons["partition"]
     click(button)
     await until(lambda: is_on(button))
     assert demo.faults == [{"fault": "partition", "nodes": ["node3"]}]
-    live.now_s += 9
-    panel.refresh()
-    assert button.text() == "Partition: on, 9\xa0s"
-    assert button.accessibleName() == "Partition, on"
+    assert button.text() == button.accessibleName() == "Reconnect"
     click(panel.nodes["node1"])
     assert not is_on(button)
 

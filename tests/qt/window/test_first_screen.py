@@ -97,9 +97,7 @@ async def test_no_label_or_value_is_cut_or_covered(window: MainWindow, count: in
             panels.header,
         )
         assert [flaw for part in parts for flaw in flaws(part)] == [], (size, step)
-    user.click(panels.header.subscriptions)
-    assert list(flaws(panels.header.subscriptions.popover)) == []
-    user.press(panels.header.subscriptions.popover, "Esc")
+    assert list(flaws(panels.subscriptions)) == []
 
 
 @pytest.mark.slow
@@ -153,9 +151,9 @@ async def test_a_change_is_announced_once(
 @pytest.mark.parametrize(
     ("mood", "headline"),
     [
-        ("calm", "No incident was recorded"),
-        ("errors", "89 errors"),
-        ("elections", "Leadership was unstable (4 elections)"),
+        ("calm", "No incidents"),
+        ("errors", "No incidents"),
+        ("elections", "Leadership was unstable for at least 50 s"),
     ],
 )
 async def test_recording_opens_in_full_and_click_selects_time(
@@ -173,6 +171,7 @@ async def test_recording_opens_in_full_and_click_selects_time(
     assert charts.range.is_whole is True
     summary = header.headline
     assert summary.text not in summary.sentence
+    assert ("errors" in summary.sentence) is (mood == "errors")
     charts.choose_latency("append_entries", "min")
     settle(window)
     assert header.headline == summary

@@ -127,6 +127,9 @@ async def test_graph_list_needs_metrics_and_space(watching: MainWindow, live: Fa
     watching.throttle.refresh()
     assert panels.graph_list.isVisible()
     click(panels.nodes.cards["node1"])
+    assert panels.graph_list.isVisible()
+    watching.resize(1_100, 800)
+    QApplication.sendPostedEvents()
     assert not panels.graph_list.isVisible()
     watching.resize(2_560, 700)
     for _level in range(3):  # of nested layouts

@@ -30,7 +30,7 @@ async def test_palette_finds_protocol_terms(watching: MainWindow) -> None:
     entries = [entry for entry in action_entries(watching.commands) if not entry.disabled_reason]
     titles = TitleIndex([(entry.title, entry.synonyms) for entry in entries])
     for word, action in {
-        "subscription": "subscriptions.show",
+        "subscription": "subscriptions.status",
         "uptime": "subscriptions.uptime",
         "snapshot": "subscriptions.snapshot",
         "metrics": "subscriptions.custom_metrics",

@@ -48,7 +48,7 @@ async def test_every_panel_and_every_dialog_is_in_the_gallery(hidden_window: Mai
     dialogs = {kind for kind in kinds_of(QDialog) if kind.__module__.startswith(qt.__name__)}
     assert dialogs - {OpenFileDialog} <= gallery_kinds  # the system draws that one
     public = (part for name, part in vars(hidden_window.panels).items() if not name.startswith("_"))
-    parts = {type(part) for part in public if isinstance(part, QWidget)}
+    parts = {type(part) for part in public if isinstance(part, QWidget)} - {QWidget}
     assert {
         kind for kind in parts if not issubclass(kind, ToolButton | DetailsPage | DemoPanel | QSplitter)
     } <= gallery_kinds

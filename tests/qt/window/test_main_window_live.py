@@ -31,7 +31,7 @@ async def test_failover_and_lost_gateway_are_shown(window: MainWindow) -> None:
         click(button)
         click(panels.faults)
         click(panels.demo.nodes[first])
-        await until(lambda: panels.demo.buttons["stop"].accessibleName().endswith(", on"))
+        await until(lambda: panels.demo.buttons["stop"].text().startswith("Restart node"))
         await until(lambda: panels.nodes.cards[first].card.state == "Down")
         await until(lambda: monitor.state.health.leader not in {None, first})
         click(panels.faults)

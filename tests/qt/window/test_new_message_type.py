@@ -69,7 +69,7 @@ from helios_desktop.core.model.observation import tick
 from helios_protocol.topics import Topic
 from helios_protocol.subscription import decode_request, subscribe_frame
 from helios_desktop.core.timeline.timeline import LiveFeed, Timeline
-from helios_desktop.qt.subscriptions.toggles import SubscriptionsButton
+from helios_desktop.qt.subscriptions.toggles import SubscriptionsBar
 from helios_gateway.http.asyncapi import asyncapi_document
 from tests.support.timelines import rows_of
 from tests.support.fakes import FakeCluster, view_of
@@ -97,11 +97,11 @@ fake = FakeCluster()
 fake.go_live()
 fake.frame("node1", "sample", {"entries": 12})
 assert Topic.SAMPLES in decode_request(subscribe_frame(fake.monitor.topics)).topics
-button = SubscriptionsButton(view_of(fake))
-button.open()
-switch = button.popover.switches[Topic.SAMPLES]
-assert (switch.accessibleName(), switch.isChecked()) == ("Samples", True)
-assert switch.traffic.startswith("last "), switch.traffic
+bar = SubscriptionsBar(view_of(fake))
+bar.refresh()
+switch = bar.switches[Topic.SAMPLES]
+assert (switch.accessibleName(), switch.isChecked()) == ("Samples subscription", True)
+assert switch.traffic.text().startswith("last "), switch.traffic.text()
 click(switch)
 assert '"samples":false' in subscribe_frame(fake.monitor.topics)
 

@@ -25,9 +25,7 @@ async def headline_of(window: MainWindow, path: Path) -> str:
     return window.panels.header.headline.text
 
 
-@pytest.mark.parametrize(
-    "headline", ["No incident", "No data for", "A connection was down once", "Latency rose sharply"]
-)
+@pytest.mark.parametrize("headline", ["No incident", "No data for", "The data has 1 gap", "Latency rose sharply"])
 async def test_headline_of_recording_and_report(window: MainWindow, tmp_path: Path, headline: str) -> None:
     fake = await start_recorded_cluster(path := tmp_path / "a.journal")
     fake.go_live()
@@ -37,7 +35,7 @@ async def test_headline_of_recording_and_report(window: MainWindow, tmp_path: Pa
             await fake.monitor.close_recording()
             fake = await start_recorded_cluster(path, fake.now_s + 600)
             fake.go_live()
-        case "A connection was down once":
+        case "The data has 1 gap":
             fake.phase("node3", Phase.BACKOFF, Cause.REFUSED, attempt=1)
             fake.wait(2)
             fake.phase("node3", Phase.LIVE)

@@ -62,8 +62,8 @@ async def appearance(window: MainWindow) -> dict[str, object]:
 def copy_choices(touched: MainWindow, fresh: MainWindow) -> None:
     """Copy the user's persistent choices to `fresh`. The graph selection is already shared through the settings."""
     fresh.resize(touched.size())
-    if length_s := touched.panels.charts.range.chosen_length_s:
-        fresh.panels.charts.range.follow(length_s)
+    if touched.panels.charts.range._is_chosen:
+        fresh.panels.charts.range.follow(touched.panels.charts.range.length_s)
     fresh.panels.timeline.header.choose(touched.panels.timeline.header.filter)
     fresh.panels.timeline.header.chips.choose(*touched.panels.timeline.header.chips.kinds)
 

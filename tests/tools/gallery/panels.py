@@ -34,7 +34,7 @@ from helios_desktop.qt.playback.save_dialog import SaveDialog
 from helios_desktop.qt.settings.settings_dialog import SettingsDialog
 from helios_desktop.qt.status.header import Header
 from helios_desktop.qt.status.node_cards import NodeCards
-from helios_desktop.qt.subscriptions.toggles import SubscriptionsPopover
+from helios_desktop.qt.subscriptions.toggles import SubscriptionsBar
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
@@ -238,10 +238,10 @@ SHOWN: Final = (
     Panel(PANELS, "Event", SidePanel, _side("inspector"), ALL - {"empty"}),
     Panel(PANELS, "Faults", SidePanel, _side("demo"), frozenset({"demo"})),
     Panel(
-        POPOVERS,
+        PANELS,
         "Subscriptions",
-        SubscriptionsPopover,
-        _opened("subscriptions.show", SubscriptionsPopover),
+        SubscriptionsBar,
+        _of(lambda stage: stage.window.panels.subscriptions),
         frozenset({"live", "nine", "stale", "turned-off"}),
     ),
     Panel(POPOVERS, "Search", Palette, _palette, SOME | {"empty"}),
