@@ -209,7 +209,7 @@ def _quoted(text: str) -> str:
 def _unquoted(value: str) -> str:
     if not value.startswith('"'):
         return value
-    return re.sub(r"\\(.)", r"\1", value[1:].removesuffix('"') if len(value) > 1 else "", flags=re.DOTALL)
+    return re.sub(r'\\(["\\])', r"\1", value[1:].removesuffix('"'))
 
 
 def _as_phrase(text: str) -> str:

@@ -244,7 +244,7 @@ def _summary(rows: Sequence[Row], zone: Zone, whole_from_ns: int) -> Row:
     rows_without_terms = [row for row in rows if row.type != "term_change"]
     rows = rows_without_terms or rows
     first = rows[0]
-    if len(rows) == 1:
+    if len(rows) == 1 and first.count == 1:
         return _with_end(first, zone)
 
     nodes = tuple(sorted_names({node for row in rows for node in row.nodes}))

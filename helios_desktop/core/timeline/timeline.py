@@ -291,8 +291,9 @@ class Timeline:
         edge = page[-1] if is_backwards else page[0]
         numbers = [row.event for row in page if row.event is not None]
         streams = [self._rows(query, edge.position, is_backwards=is_backwards, like=numbers)]
-        if any(row.kind is RowKind.SNAPSHOTS for row in page):
-            streams.append(self._adjacent_snapshots(query, edge, zone, is_backwards=is_backwards))
+        if snapshots := [row for row in page if row.kind is RowKind.SNAPSHOTS]:
+            outermost = snapshots[-1] if is_backwards else snapshots[0]
+            streams.append(self._adjacent_snapshots(query, outermost, zone, is_backwards=is_backwards))
 
         day = date_text(edge.at_ns, zone)
         rest = [row for rows in streams for row in takewhile(lambda row: date_text(row.at_ns, zone) == day, rows)]

@@ -124,3 +124,8 @@ def test_operator_gives_hint(text: str) -> None:
 def test_literal_is_not_operator(text: str) -> None:
     event_filter = parse_filter(text)
     assert parse_filter(filter_text(event_filter)) == event_filter
+
+
+def test_quoted_path_keeps_its_backslashes() -> None:
+    (literal,) = parse_filter(r'"C:\data\wal"').literals
+    assert literal.text == r"C:\data\wal"

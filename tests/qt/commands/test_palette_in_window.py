@@ -8,7 +8,7 @@ from PySide6.QtWidgets import QApplication
 from helios_desktop.core.model.formatting import time_text
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_protocol.timestamps import NS
+from helios_protocol.timestamps import NS, format_timestamp
 from tests.support.fakes import FakeCluster, FakeDemo, show
 from tests.support.qt import user
 from tests.support.qt.graphs import latency_report
@@ -59,6 +59,17 @@ async def test_metric_and_kind_of_rpc_show_their_graphs(stage: Stage, live: Fake
 async def test_time_range_is_chosen(stage: Stage) -> None:
     run(stage.window, "Everything")
     await until(lambda: stage.window.panels.header.range.text() == "Everything")
+
+
+async def test_go_menu_accepts_a_pasted_timestamp(stage: Stage) -> None:
+    window = stage.window
+    at_ns = (window.view.end_ns // NS - 5) * NS
+
+    user.choose_action(window.commands["time.go"])
+    user.fill(window.command_controller.palette.field, format_timestamp(at_ns))
+    user.press(window, "Return")
+
+    assert window.view.navigator.selected_ns == at_ns
 
 
 async def test_go_to_time(stage: Stage) -> None:
