@@ -352,10 +352,16 @@ class _Week(RuleBasedStateMachine):
         await until(lambda: any(text in event.observation.text for event in self.monitor.log.events(0)))
         await self.monitor.flush_recording()
 
-    def check(self) -> None:
+    def rows(self) -> list[Row]:
         with JournalReader(self.journal) as reader:
-            rows = rows_of(read_timeline(reader))
-        assert Counter(self.exported()) == Counter(plain_numbers(row.text) for row in rows)
+            return rows_of(read_timeline(reader))
+
+    def check(self) -> None:
+        # The writer thread may still store a last tick between two reads.
+        earlier_rows = self.rows()
+        exported = Counter(self.exported())
+        rows = self.rows()
+        assert exported in [Counter(plain_numbers(row.text) for row in read) for read in (earlier_rows, rows)]
         known_since_ns = self.deleted_until_ns and max(self.deleted_until_ns, rows[0].at_ns)
         for message_text, at_ns in self.cluster.sent.items():
             times = sum(message_text in row.text for row in rows)

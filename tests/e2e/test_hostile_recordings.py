@@ -76,5 +76,5 @@ def test_signal_ends_a_command_that_reads_huge_messages(tmp_path: Path, command:
             process.communicate()
         finally:
             process.kill()
-    assert process.returncode == 128 + number
+    assert process.returncode == (-number if number == signal.SIGINT else 128 + number)
     assert not (tmp_path / "out").exists()
