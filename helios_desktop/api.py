@@ -18,9 +18,15 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.cluster.state import assess
-from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, SourceOptions, resolve_cluster
+from helios_desktop.core.config.resolve import (
+    KeyringLockedError,
+    MissingLoginError,
+    ResolveError,
+    SourceOptions,
+    resolve_cluster,
+)
 from helios_desktop.core.config.saved_clusters import SavedClusters
-from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.secrets import UNREADABLE, Secrets
 from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.paths import journal_folder
@@ -205,6 +211,8 @@ async def connect(
         config = await resolve_cluster(
             options, saved_clusters=SavedClusters(), secrets=Secrets(), environment=environment, prompt=ask
         )
+    except KeyringLockedError:
+        raise ConnectError(f"{UNREADABLE} Unlock it, or pass a password or token.") from None
     except MissingLoginError:
         raise ConnectError(f"The login at {source} is incomplete: pass username and password, or a token.") from None
     except ResolveError as error:

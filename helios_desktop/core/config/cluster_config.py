@@ -12,7 +12,7 @@ from helios_desktop.core.model.observation import Cause, Observation
 from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name
 from helios_desktop.core.sources.net.address import Address, AddressError
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S, Credentials
-from helios_desktop.core.sources.net.endpoint import Ask, Endpoint, Question
+from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.scope import Destination, Scope, destinations_of
 from helios_desktop.core.sources.net.tls import Tls
@@ -276,10 +276,3 @@ class DemoAccess(Protocol):
 
     async def fault(self, fault: Mapping[str, object]) -> None:
         """Inject a fault, such as `{"fault": "stop", "node": "node3"}`. Raises `DemoError`."""
-
-
-async def ask_for_password(saved_cluster: SavedCluster, ask: Ask) -> Credentials | None:
-    """Prompt for a saved cluster's password and return the credentials, or None if the user declines."""
-    name = saved_cluster.name or ", ".join(saved_cluster.addresses)
-    password = await ask(Question(name, f"Password for {saved_cluster.username}:"))
-    return None if password is None else Credentials(saved_cluster.username, password)

@@ -10,6 +10,7 @@ recorded as its "legacy scope". Legacy scopes are stored in a file, so they can 
 locked.
 """
 
+import asyncio
 import hashlib
 import logging
 from dataclasses import replace
@@ -23,6 +24,7 @@ from helios_desktop.core.config.saved_clusters import SavedCluster, SavedCluster
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.toml_file import file_lock
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.core.sources.net.scope import Destination, Scope
 from helios_desktop.core.system.atomic_file import write_atomically
 from helios_protocol.json_codec import DECODE_ERRORS
@@ -86,6 +88,34 @@ class CredentialStore:
         if self._secrets.is_file_backed:
             return credentials
         return replace(credentials, scope=Scope(await self._load_scope(cluster, credentials)))
+
+    def is_locked(self, cluster: SavedCluster) -> bool:
+        """Return whether the last `load` could not read the system's keyring, which may hold the cluster's secret."""
+        return self._secrets.has_read_failed(cluster.id) and not self._secrets.is_file_backed
+
+    async def ask(self, cluster: SavedCluster, ask: Ask) -> Credentials | None:
+        """Prompt for a password that `load` did not find. Return None if the user declines.
+
+        If the user unlocks the keyring instead, close the prompt and return the stored credentials.
+        """
+        name = cluster.name or ", ".join(cluster.addresses)
+        reason = "The system's keyring is locked or unreachable. " if self.is_locked(cluster) else ""
+        asking = asyncio.ensure_future(ask(Question(name, f"{reason}Password for {cluster.username}:")))
+        unlocking = asyncio.create_task(self._load_after_unlock(cluster), name="keyring unlock")
+        try:
+            await asyncio.wait({asking, unlocking}, return_when=asyncio.FIRST_COMPLETED)
+            if not asking.done() and (stored := unlocking.result()) is not None:
+                return stored
+            password = await asking
+        finally:
+            asking.cancel()
+            unlocking.cancel()
+            await asyncio.wait({asking, unlocking})
+        return None if password is None else Credentials(cluster.username, password)
+
+    async def _load_after_unlock(self, cluster: SavedCluster) -> Credentials | None:
+        await self._secrets.wait_for_prompt()
+        return await self.load(cluster) if self.is_locked(cluster) else None
 
     async def save(self, cluster: SavedCluster, credentials: Credentials) -> None:
         """Replace all of a cluster's secrets, so that an old password is never used alongside a new token.

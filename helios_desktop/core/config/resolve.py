@@ -28,6 +28,7 @@ from helios_system.root_safety import open_secret
 
 _PASSWORD_VARIABLE: Final = "HELIOS_PASSWORD"  # noqa: S105 - the variable's name
 _TOKEN_VARIABLE: Final = "HELIOS_TOKEN"  # noqa: S105 - the variable's name
+_PASSWORD_ADVICE: Final = f"set {_PASSWORD_VARIABLE}, or use --password-file"
 _DEFAULTS: Final = SavedCluster(id="", name="", addresses=())
 _HTTPS_PORT: Final = 443
 _MAX_SECRET_BYTES: Final = 64 * 1024
@@ -90,6 +91,10 @@ class InvalidOptionError(InvalidSourceError):
 
 class MissingLoginError(InvalidSourceError):
     """The cluster requires a login, but the username or password is missing."""
+
+
+class KeyringLockedError(MissingLoginError):
+    """The password may be stored, but the keyring cannot be read."""
 
 
 class ApprovalNeededError(InvalidSourceError):
@@ -168,14 +173,17 @@ async def resolve_cluster(
     has_token = credentials is not None and bool(credentials.token)
     if not allows_plain_text and (username or source.token_file or has_token):
         await _refuse_plain_text(addresses, may_resolve_later=is_unattended)
-    if credentials is None:
-        credentials = await _ask_password(username, short_name(addresses), prompt) if username else Credentials()
+    if credentials is None and username == saved.username and store.is_locked(saved):
+        credentials = _with_consent(source, await _ask_despite_keyring(store, saved, prompt))
+    elif credentials is None and username:
+        lacks_keyring = username == saved.username and not secrets.is_persistent
+        credentials = await _ask_password(username, short_name(addresses), prompt, lacks_keyring=lacks_keyring)
 
     can_secrets_change = bool(source.password_file or source.token_file or saved_cluster)
     config = ClusterConfig(
         short_name(addresses) if saved_cluster is None else saved.name,
         addresses,
-        credentials,
+        credentials or Credentials(),
         environment=saved.environment,
         colour=saved.colour,
         opaque_token_life_s=saved.opaque_token_life_s,
@@ -219,6 +227,10 @@ async def _find_credentials(
     # The keyring only holds secrets for the saved username.
     if credentials is None and saved_cluster is not None and username == saved_cluster.username:
         credentials = await store.load(saved_cluster)
+    return _with_consent(source, credentials)
+
+
+def _with_consent(source: SourceOptions, credentials: Credentials | None) -> Credentials | None:
     if credentials is None or credentials.scope is None:
         return credentials
 
@@ -402,12 +414,19 @@ def _given_credentials(source: SourceOptions, username: str, environment: Mappin
     return None
 
 
-async def _ask_password(username: str, address: str, prompt: Ask | None) -> Credentials:
-    if prompt is None:
-        raise MissingLoginError(
-            f"No password for {username}, and no terminal to ask for it: "
-            f"set {_PASSWORD_VARIABLE}, or use --password-file."
+async def _ask_despite_keyring(store: CredentialStore, saved: SavedCluster, prompt: Ask | None) -> Credentials:
+    credentials = None if prompt is None else await store.ask(saved, prompt)
+    if credentials is None:
+        raise KeyringLockedError(
+            f"Cannot read the password of “{saved.name}”: unlock the system's keyring, {_PASSWORD_ADVICE}."
         )
+    return credentials
+
+
+async def _ask_password(username: str, address: str, prompt: Ask | None, *, lacks_keyring: bool) -> Credentials:
+    if prompt is None:
+        problem = "No keyring is reachable for the password of" if lacks_keyring else "No password for"
+        raise MissingLoginError(f"{problem} {username}, and no terminal to ask for it: {_PASSWORD_ADVICE}.")
     password = await prompt(Question(address, f"Password for {username} at {address}:"))
     if password is None:
         raise InvalidSourceError("No password entered, so nothing was sent.")

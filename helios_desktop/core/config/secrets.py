@@ -42,6 +42,7 @@ session.
 """
 WAITING: Final = "Waiting for the system's keyring, which may be locked. Answer its prompt on the desktop."
 GAVE_UP: Final = "The system's keyring did not respond, so it is not used. Unlock it, or give the secret another way."
+UNREADABLE: Final = "The system's keyring is locked or unreachable, so saved passwords and tokens cannot be read."
 _NOT_DELETED: Final = (
     "The system's keyring may still have an old password or token of “{saved_id}”, since it is locked or has failed. "
     f"Unlock it, and check its entries for {SERVICE}."
@@ -124,7 +125,7 @@ class Secrets:
         find: Returns the keyring, or None to keep secrets only in memory. It is called in a thread.
 
     Attributes:
-        warn: Shows a warning if the keyring is slow to respond or fails to delete a secret. Logs it by default.
+        warn: Shows a warning if the keyring is slow, or fails to read or delete a secret. Logs it by default.
         on_answer: Called when a slow keyring finally responds, after the user was warned that it may be locked.
     """
 
@@ -136,6 +137,7 @@ class Secrets:
         self._keyring: Keyring | None = None
         self._is_prepared = False
         self._has_write_failed = False
+        self._has_refused = False
         self._memory: dict[tuple[str, SecretKind], str] = {}
         self._unreadable: set[tuple[str, SecretKind]] = set()
         self._lock = asyncio.Lock()
@@ -166,7 +168,8 @@ class Secrets:
     async def get(self, saved_id: str, kind: SecretKind) -> str | None:
         """Return a saved cluster's password or token.
 
-        This can wait about `GIVE_UP_AFTER_S` for the user to unlock the keyring.
+        This can wait about `GIVE_UP_AFTER_S` for the user to unlock the keyring. If the user cancels the
+        prompt, the keyring is not read again until `allow_prompt` is called.
 
         Returns:
             The secret, or None if it is not stored. Also None if the keyring fails or remains locked.
@@ -179,15 +182,32 @@ class Secrets:
             name = _name(saved_id, kind)
 
             def read() -> tuple[bool, str | None]:
-                return True, None if keyring is None else keyring.get_password(SERVICE, name)
+                try:
+                    return True, None if keyring is None else keyring.get_password(SERVICE, name)
+                except Exception as error:
+                    # Set in the thread, since the prompt may be cancelled after the caller has given up.
+                    self._has_refused = _is_refusal(error)
+                    raise
 
             failure: tuple[bool, str | None] = (False, None)
-            is_read, secret = await self._call(read, failure)
+            is_read, secret = failure if self._has_refused else await self._call(read, failure)
+            is_first_failure = not is_read and not self._unreadable
+            if is_first_failure and not self._has_open_prompt and not self.is_file_backed:
+                self.warn(UNREADABLE)
             if is_read:
                 self._unreadable.discard((saved_id, kind))
             else:
                 self._unreadable.add((saved_id, kind))
             return secret
+
+    def allow_prompt(self) -> None:
+        """Try the keyring again on the next read, even after a refusal. Call this in response to a user's action."""
+        self._has_refused = False
+
+    async def wait_for_prompt(self) -> None:
+        """Wait until the keyring's unlock prompt is answered or cancelled, if one is open."""
+        if self._unanswered is not None:
+            await asyncio.shield(self._unanswered)
 
     def has_read_failed(self, saved_id: str) -> bool:
         """Return whether the last attempt to read one of the cluster's secrets from the keyring failed.
@@ -216,6 +236,7 @@ class Secrets:
             is_saved = await self._call(save, False)
             self._has_write_failed = keyring is not None and not is_saved
             if is_saved:
+                self._has_refused = False
                 self._memory.pop((saved_id, kind), None)
             else:
                 self._memory[saved_id, kind] = secret
@@ -244,6 +265,7 @@ class Secrets:
 
         This can wait for the user to unlock the keyring. A failed deletion is reported as a warning, not raised.
         """
+        self.allow_prompt()  # otherwise, a secret could be deleted without having been read
         removed: dict[SecretKind, str] = {}
         for kind in KINDS:
             secret = await self.get(saved_id, kind)
@@ -273,13 +295,20 @@ class Secrets:
         await asyncio.wait({result}, timeout=NOTICE_AFTER_S)
         if not result.done():
             self.warn(WAITING)
+            result.add_done_callback(lambda _result: self.on_answer())
             answered, _pending = await asyncio.wait({result}, timeout=GIVE_UP_AFTER_S)
             if not answered:
                 self._unanswered = result
                 self.warn(GAVE_UP)
                 return default
-            self.on_answer()
         return result.result()
+
+
+def _is_refusal(error: Exception) -> bool:
+    """Return whether the keyring stayed locked, so that a retry would prompt again. A D-Bus failure is no refusal."""
+    from keyring.errors import InitError, KeyringLocked  # noqa: PLC0415 - importing keyring is slow
+
+    return isinstance(error, KeyringLocked | InitError)
 
 
 def _name(saved_id: str, kind: SecretKind) -> str:

@@ -12,7 +12,6 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.config.cluster_config import ask_for_password
 from helios_desktop.core.config.credential_store import CredentialStore
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
 from helios_desktop.core.monitor.fleet import OpenCluster
@@ -190,14 +189,17 @@ class SessionRestore:
         if saved is None:
             return  # the user has deleted it
 
-        credentials = await CredentialStore(self._manager.saved_clusters, self._manager.secrets).load(saved)
+        store = CredentialStore(self._manager.saved_clusters, self._manager.secrets)
+        credentials = await store.load(saved)
         if credentials is None and self.ask is not None:
-            credentials = await ask_for_password(saved, self.ask)
+            credentials = await store.ask(saved, self.ask)
         try:
             config = make_config(saved, credentials or Credentials())
         except FieldError as error:
             name = saved.name or ", ".join(saved.addresses)
             raise FieldError(error.field, f"{name} is not monitored. {error}") from error
+        if store.is_locked(saved) and not config.credentials.has_secret:
+            config = dataclasses.replace(config, read_credentials=partial(store.load, saved))  # for a late unlock
         await self._manager.fleet.open(dataclasses.replace(config, last_username=saved.username))
 
     async def _reset_attempts(self) -> None:

@@ -11,7 +11,7 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError
-from helios_desktop.core.config.secrets import WAITING
+from helios_desktop.core.config.secrets import GAVE_UP, WAITING
 from helios_desktop.core.journal.files import CancelledError
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Diagnosis, Observation
@@ -69,8 +69,12 @@ class WindowHost:
         self._navigator.stop_requested.connect(lambda cluster: self._tasks.start(self.close(cluster)))
 
         manager.secrets.warn = self.window.show_error
-        manager.secrets.on_answer = partial(self.window.panels.banner.withdraw, WAITING)
+        manager.secrets.on_answer = self._withdraw_keyring_warnings
         self._stop_listening = manager.fleet.listen(self._on_fleet_changed)
+
+    def _withdraw_keyring_warnings(self) -> None:
+        for warning in (WAITING, GAVE_UP):
+            self.window.panels.banner.withdraw(warning)
 
     async def shut_down(self) -> None:
         """Close the window, and wait until it has stopped its tasks and closed its files."""

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
-from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError, ask_for_password
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError
 from helios_desktop.core.config.credential_store import CredentialStore
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
@@ -150,7 +150,7 @@ class ConnectController:
 
         Errors are shown to the user. The call is ignored while the controller is busy.
         """
-        self._start(partial(self._open, saved_cluster))
+        self.open_all([saved_cluster])
 
     def open_all(self, saved_clusters: Sequence[SavedCluster]) -> None:
         """Connect to the saved clusters sequentially in the background, prompting for missing credentials.
@@ -269,11 +269,11 @@ class ConnectController:
 
     async def _open(self, saved_cluster: SavedCluster) -> None:
         credentials = await self._store.load(saved_cluster)
-        if credentials is None and self._host.secrets.is_persistent:
+        if credentials is None and self._host.secrets.is_persistent and not self._store.is_locked(saved_cluster):
             await self._ask_and_connect(saved_cluster)  # the Connect dialog can save the password
             return
 
-        credentials = credentials or await ask_for_password(saved_cluster, self.questions.ask)
+        credentials = credentials or await self._store.ask(saved_cluster, self.questions.ask)
         if credentials is None:
             return
 
@@ -335,6 +335,7 @@ class ConnectController:
         await self._host.reconfigure(cluster, config)
 
     async def _open_each(self, saved_clusters: Sequence[SavedCluster]) -> None:
+        self._host.secrets.allow_prompt()
         for saved_cluster in saved_clusters:
             await self._open(saved_cluster)
 
@@ -358,6 +359,7 @@ class ConnectController:
             await self._store.save(answer.saved_cluster, credentials)
 
     async def _edit(self, saved_cluster: SavedCluster, cluster: OpenCluster | None) -> None:
+        self._host.secrets.allow_prompt()
         in_keyring = await self._store.load(saved_cluster) or Credentials(saved_cluster.username)
         login = self._stored_credentials(saved_cluster, cluster, in_keyring)
         connection = saved_cluster if cluster is None else cluster_in_use(saved_cluster, cluster.shown_config)

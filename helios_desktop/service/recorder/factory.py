@@ -7,7 +7,13 @@ from functools import partial
 from importlib.util import find_spec
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, SourceOptions, resolve_cluster
+from helios_desktop.core.config.resolve import (
+    KeyringLockedError,
+    MissingLoginError,
+    ResolveError,
+    SourceOptions,
+    resolve_cluster,
+)
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
@@ -97,6 +103,8 @@ async def open_clusters(
                 prompt=None,
                 is_unattended=True,
             )
+        except KeyringLockedError as error:
+            raise SourceError(str(error)) from None
         except MissingLoginError:
             raise SourceError(
                 f"the login at {source} is incomplete: save the cluster with its username in profiles.toml, and its "
