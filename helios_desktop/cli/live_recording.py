@@ -1,8 +1,11 @@
 """Record a live cluster to a file. Shared by `record`, `export` and `report`."""
 
 import asyncio
-from collections.abc import Callable
-from dataclasses import dataclass
+import tempfile
+import time
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, TextIO
 
@@ -20,10 +23,13 @@ from helios_desktop.core.model.formatting import age_text, amount_text, size_tex
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.text_utils import plural
 from helios_desktop.core.monitor.journaling import describe_run
+from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.files import remove, remove_lock
+from helios_desktop.demo.demo_cluster import DemoOptions, demo_cluster
 from helios_system.tasks import Tasks
 
 PROGRESS_INTERVAL_S: Final = 1.0
+TEMPORARY_FOLDER_HINT: Final = "Free some space there, or choose another folder with TMPDIR."
 
 _NO_LIMITS: Final = RetentionLimits(age_s=float("inf"), size_bytes=2**62, free_bytes=0)
 """Unlimited retention. Explicitly requested recordings are never pruned, even if the disk fills up."""
@@ -84,6 +90,26 @@ async def create_recording(path: Path, config: ClusterConfig, now_ns: int, hint:
             raise CommandError(ExitCode.FAILURE, f"Cannot write {path}: {problem}. {advice}")
         case OpenResult.RECORDING:
             return appender
+
+
+@asynccontextmanager
+async def demo_history(options: DemoOptions) -> AsyncIterator[Path]:
+    """Yield a temporary recording of the demo's simulated history. Raises `CommandError`."""
+    with tempfile.TemporaryDirectory(prefix="helios-") as folder:
+        path = Path(folder, "demo.helios")
+        async with demo_cluster(replace(options, has_past=True)) as demo:
+            config = demo.config()
+            appender = await create_recording(path, config, time.time_ns(), TEMPORARY_FOLDER_HINT)
+            monitor = Monitor(config, now_ns=time.time_ns, appender=appender)
+            try:
+                await monitor.apply_seed_history()
+            finally:
+                lost_records = await monitor.close_recording()
+
+        if lost_records:
+            message = f"Cannot write {path}: {appender.status.problem}. {TEMPORARY_FOLDER_HINT}"
+            raise CommandError(ExitCode.FAILURE, message)
+        yield path
 
 
 async def record_live(

@@ -227,7 +227,7 @@ def test_password_and_token_are_removed_from_the_environment(invoke: Passed, mon
         "tail",
         "export --demo",
         "export --demo --for 3",
-        "export --demo --out x",
+        "export localhost:1 --out x",
         "export --demo --for 3 --out x --format xml",
         "tail --demo localhost:8080",
         "tail a --connect b",

@@ -19,7 +19,7 @@ from helios_desktop.cli.event_format import warn_of_unknown_types
 from helios_desktop.cli.exit_codes import CommandError, ExitCode, StopReason
 from helios_desktop.cli.file_arguments import prepare_recording, reanalyze_option
 from helios_desktop.cli.live_cluster import LiveCluster, open_cluster
-from helios_desktop.cli.live_recording import record_live
+from helios_desktop.cli.live_recording import TEMPORARY_FOLDER_HINT, demo_history, record_live
 from helios_desktop.cli.output import print_message, run_job, write_all
 from helios_desktop.cli.recordings import check_new_file, resolve_range
 from helios_desktop.cli.source_options import ResolvedSource, source_argument
@@ -168,6 +168,7 @@ async def command(*, source: ResolvedSource, file_format: str | None, bounds: Ti
     \b
     Examples:
       helios-desktop export prod --since 12h --out night.csv
+      helios-desktop export --demo --out timeline.csv
       helios-desktop export run.helios --kind outages --format md --out -
       helios-desktop export node1:8080 --user admin --for 10m --out live.json
     """  # noqa: D301 - the backspace stops Click from rewrapping the examples
@@ -182,6 +183,11 @@ async def command(*, source: ResolvedSource, file_format: str | None, bounds: Ti
 async def open_source(source: ResolvedSource, options: ExportOptions) -> AsyncIterator[Path | LiveCluster]:
     """Open the recording or live cluster. Raises `click.UsageError` for options that do not apply to it."""
     source.check_reanalyze(reanalyzes=options.reanalyzes)
+    if source.cluster.is_demo and options.for_s is None:
+        async with demo_history(source.demo) as path:
+            yield path
+        return
+
     source.check_times(options.bounds, options.for_s)
     if source.recording is None:
         if options.for_s is None:
@@ -265,7 +271,7 @@ async def recorded_part(source: Path | LiveCluster, options: ExportOptions, err:
             source,
             journal,
             for_s=options.for_s,
-            hint="Free some space there, or choose another folder with TMPDIR.",
+            hint=TEMPORARY_FOLDER_HINT,
             err=err,
         )
         if recorded.result.error is not None:
