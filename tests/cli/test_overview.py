@@ -1,18 +1,29 @@
 """`helios-desktop SOURCE` without a display."""
 
 import asyncio
+import re
 import signal
+import time
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack
+from pathlib import Path
 
 import pytest
-from msgspec.structs import replace
 
-from helios_desktop.cli.overview import _members, show_overview
-from helios_desktop.core.model.health import Reachability
+from helios_desktop.cli.overview import show_overview, watch_cluster
+from helios_desktop.cli.source_options import ResolvedSource, open_cluster_config
+from helios_desktop.core.config.resolve import SourceOptions
+from helios_desktop.core.journal.retention import RetentionLimits
+from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.observation import Observation, Phase, tick
+from helios_desktop.core.monitor.journaling import journaled_monitor
+from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_system.tasks import in_background
 from tests.support.etcd.captures import observations
 from tests.support.etcd.fake_cluster import idle_cluster, without_metrics
 from tests.support.scripted_monitor import START_NS, STATUS, OutputStream, monitor_of, phase
+from tests.support.spec_server import PASSWORD, USERNAME, spec_server
+from tests.support.waiting import until
 
 
 async def overview_of(*script: Observation | str) -> str:
@@ -39,10 +50,10 @@ async def test_overview_ends_without_counters() -> None:
 async def test_overview_has_headline_and_members_and_is_not_repeated() -> None:
     ticks = [tick(START_NS + second * 1_000_000_000) for second in (1, 2)]
     text = await overview_of(phase(Phase.LIVE), STATUS, *ticks)
-    assert "  node1  ★ leader, term 5\n" in text
+    assert re.search(r"node1 +Leader +5 ", text)
     assert not text[0].isdigit()  # the headline comes before the time
     assert "node2" in text
-    assert text.count("node1  ★") == 1
+    assert text.count("as of") == 1
 
 
 @pytest.mark.slow
@@ -52,13 +63,13 @@ async def test_client_pause_prints_nothing_to_pipe() -> None:
         cluster.load.index += 1
         cluster.run(10)
     text = await overview_of(*cluster.observations)
-    assert text.count("Healthy\n") == 1
+    assert text.count("Healthy\n") <= 2  # before and after the first write
 
 
 async def test_overview_shows_problem_of_participating_member() -> None:
     text = await overview_of(*observations("slow_disk_of_leader"))
     assert "n1 has a slow disk\n" in text
-    assert "  n1  ★ leader, term 3, slow disk\n" in text
+    assert re.search(r"n1 +Leader +3 ", text)
 
 
 async def test_overview_explains_missing_metrics() -> None:
@@ -67,10 +78,53 @@ async def test_overview_explains_missing_metrics() -> None:
     assert "--metrics-port" in text
 
 
-def test_lost_member_keeps_its_place() -> None:
+async def test_first_write_is_printed() -> None:
     cluster = idle_cluster(3)
-    cluster.run(3)
-    health = cluster.state.health
-    lost_member = replace(health.members["b"], reachability=Reachability.UNREACHABLE)
-    lines = _members(replace(health, members={**health.members, "b": lost_member}), cluster.state)
-    assert lines[1].startswith("  b  ✖")
+    cluster.run(10)
+    cluster.load.index += 1
+    cluster.run(2)
+
+    text = await overview_of(*cluster.observations)
+
+    assert cluster.state.health.writes is Writes.WORKING
+    assert cluster.state.health.detail in text.rpartition("Healthy")[2]
+
+
+@pytest.fixture
+async def source(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[ResolvedSource]:
+    """A server whose history is recorded in `tmp_path / "journals"`."""
+    monkeypatch.setattr("helios_desktop.cli.overview.journal_folder", lambda: tmp_path / "journals")
+    async with spec_server() as server:
+        yield ResolvedSource(
+            SourceOptions(name=server.url, username=USERNAME), environment={"HELIOS_PASSWORD": PASSWORD}
+        )
+
+
+@pytest.mark.slow
+async def test_history_in_use_is_taken_over(
+    source: ResolvedSource, tmp_path: Path, out: OutputStream, err: OutputStream
+) -> None:
+    async with open_cluster_config(source) as config, AsyncExitStack() as other_program:
+        _monitor, path = await other_program.enter_async_context(
+            journaled_monitor(config, tmp_path / "journals", time.time_ns, RetentionLimits, RefusedPasswords())
+        )
+        async with in_background(watch_cluster(source, out=out, err=err), "overview"):
+            await until(lambda: "Leader" in out.getvalue())
+            assert "recording the history" not in err.getvalue()
+            await other_program.aclose()
+            await until(lambda: f"recording the history to {path}" in err.getvalue())
+
+    assert err.getvalue().count("another process") == 1
+
+
+@pytest.mark.slow
+async def test_unwritable_history_warns_once(
+    source: ResolvedSource, tmp_path: Path, out: OutputStream, err: OutputStream
+) -> None:
+    (tmp_path / "journals").touch()
+
+    async with in_background(watch_cluster(source, out=out, err=err), "overview"):
+        await until(lambda: "Leader" in out.getvalue())
+
+    assert err.getvalue().count("cannot write") == 1
+    assert all(line.startswith("helios-desktop: ") for line in err.getvalue().splitlines())

@@ -20,31 +20,31 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tour.OUTPUT_FOLDER
 
 
-async def test_failover_is_printed_and_exported(folder: Path, out: OutputStream, err: OutputStream) -> None:
-    code = await tour.run_tour(DemoOptions(seed=1), qt_problem="No Qt.", out=out, err=err)
+async def test_failover_is_printed_and_exported(folder: Path, out: OutputStream) -> None:
+    await tour.run_text_tour(DemoOptions(seed=1), out)
 
     text = out.getvalue()
     old_leader, new_leader, _final_leader = re.findall(r"(node\d) +Leader", text)
-    assert code == 0
     assert new_leader != old_leader
     assert f"{new_leader} became leader" in text
     assert text.count("\nHealthy\n") == 2
     assert len(text.splitlines()) <= 50
 
     assert f"{new_leader} became leader" in (folder / "timeline.csv").read_text("utf-8")
-    assert text.endswith("Screenshot: skipped. No Qt.\n")
+    assert "subscri" in (folder / "timeline.csv").read_text("utf-8")
+    assert re.search(r"Exported \d+ rows", text)
     assert not (folder / "window.png").exists()
 
 
-async def test_timeout_fails(monkeypatch: pytest.MonkeyPatch, out: OutputStream, err: OutputStream) -> None:
+async def test_timeout_fails(monkeypatch: pytest.MonkeyPatch, out: OutputStream) -> None:
     monkeypatch.setattr(tour, "STEP_TIMEOUT_S", 0)
 
     with pytest.raises(CommandError, match="Timed out waiting for a healthy cluster"):
-        await tour.run_tour(DemoOptions(), qt_problem="", out=out, err=err)
+        await tour.run_text_tour(DemoOptions(), out)
 
 
-async def test_unwritable_output_fails(folder: Path, out: OutputStream, err: OutputStream) -> None:
+async def test_unwritable_output_fails(folder: Path, out: OutputStream) -> None:
     (folder / "timeline.csv").mkdir()
 
     with pytest.raises(CommandError, match="Cannot write to"):
-        await tour.run_tour(DemoOptions(), qt_problem="", out=out, err=err)
+        await tour.run_text_tour(DemoOptions(), out)

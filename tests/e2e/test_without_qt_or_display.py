@@ -101,6 +101,7 @@ def test_etcd_argument_is_not_treated_as_typo(tmp_path: Path) -> None:
     code, _, err = run(["-m", "helios_desktop", "etcd"], endpoint, tmp_path)
     assert code == 3
     assert ("no-such-host" in err) is True
+    assert not list(tmp_path.rglob("*.journal")), "the shortcut records nothing"
 
 
 @pytest.mark.slow
@@ -162,7 +163,10 @@ def test_tour_saves_screenshot(tmp_path: Path) -> None:
 
     assert code == 0, err
     assert out.startswith("No display found")
-    assert out.endswith("Screenshot: build/demo/window.png\n")
+    assert err == ""
+    assert "Screenshot: build/demo/window.png" in out
+    assert "subscri" in (tmp_path / "build/demo/timeline.csv").read_text("utf-8")
+    assert not [path for path in tmp_path.rglob("*") if path.suffix in {".journal", ".toml", ".ini", ".json"}]
     assert (tmp_path / "build/demo/window.png").read_bytes().startswith(b"\x89PNG")
 
 
@@ -187,7 +191,7 @@ def test_demo_in_terminal_runs_until_ctrl_c(tmp_path: Path) -> None:
     ):
         os.close(device)
         try:
-            assert any("★ leader" in line for line in screen)
+            assert any(" Leader " in line for line in screen)
         finally:
             process.send_signal(signal.SIGINT)
 
@@ -250,3 +254,14 @@ def test_unwritable_screenshot_is_an_error(tmp_path: Path) -> None:
     code, _, err = run(program, {}, tmp_path)
     assert code == 1
     assert "Cannot write /proc/window.png" in err
+
+
+@pytest.mark.slow
+@needs_qt
+@pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
+def test_tour_survives_broken_platform_plugin(tmp_path: Path) -> None:
+    program = f"from PySide6.QtCore import QCoreApplication\nQCoreApplication.setLibraryPaths(['.']){WITH_LIBRARIES}"
+    code, out, err = run(["-c", program, "", *TOUR], {}, tmp_path)
+
+    assert code == 0, err
+    assert "Screenshot: skipped. Cannot load Qt's offscreen plugin" in out

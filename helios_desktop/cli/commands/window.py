@@ -97,13 +97,14 @@ def command(
         raise click.UsageError("--screenshot needs a source: use --demo, a URL or the name of a saved cluster.")
     source.check_reanalyze(reanalyzes=reanalyzes)
 
-    # Only this command seeds the demo with history; the others print live events only.
     source = replace(source, demo=replace(source.demo, has_past=True), reanalyzes=reanalyzes)
 
     is_offscreen = screenshot is not None
     offers_tour = or_terminal and source.cluster.is_demo and not is_offscreen
     if offers_tour and not has_display():
-        return _run_tour(source, "No display found, so this is a text tour. For the GUI, run “make demo” on a desktop.")
+        return _run_tour(
+            source, "No display found, so this is a scripted tour. On a desktop, “make demo” opens the GUI."
+        )
     if not is_offscreen and not has_display():
         return _without_display(source)
     if is_offscreen:
@@ -115,7 +116,9 @@ def command(
         return _show_in_terminal(source)
     if problem := _gui_startup_problem():
         if offers_tour:
-            return _run_tour(source, f"The GUI cannot open, so this is a text tour. {_qt_library_problem() or problem}")
+            return _run_tour(
+                source, f"The GUI cannot open, so this is a scripted tour. {_qt_library_problem() or problem}"
+            )
         if not can_use_terminal:
             raise CommandError(ExitCode.FAILURE, problem)
         click.echo(f"{PROGRAM}: {problem}", err=True)
@@ -148,14 +151,24 @@ def closest_command(word: str, commands: Iterable[str]) -> str:
     return matches[0] if matches else ""
 
 
-async def _run_tour(source: ResolvedSource, introduction: str) -> int:
+def _run_tour(source: ResolvedSource, introduction: str) -> int | Coroutine[Any, Any, int]:
     write_all(sys.stdout, [introduction])
-    from helios_desktop.cli.tour import run_tour  # noqa: PLC0415 - it loads numpy, which would delay --help
-
     os.environ["QT_QPA_PLATFORM"] = "offscreen"
     # Report missing system libraries first: without them, `make demo` does not install Qt either.
-    qt_problem = _qt_library_problem() or _qt_package_problem()
-    return await run_tour(source.demo, qt_problem=qt_problem, out=sys.stdout, err=sys.stderr)
+    if problem := _qt_library_problem() or _gui_startup_problem():
+        return _run_text_tour(source, problem)
+
+    from helios_desktop.cli.window_tour import run_window_tour  # noqa: PLC0415 - Qt is optional and slow to import
+
+    return run_window_tour(source)
+
+
+async def _run_text_tour(source: ResolvedSource, qt_problem: str) -> int:
+    from helios_desktop.cli.tour import run_text_tour  # noqa: PLC0415 - it loads numpy, which would delay --help
+
+    await run_text_tour(source.demo, sys.stdout)
+    write_all(sys.stdout, [f"Screenshot: skipped. {qt_problem}"])
+    return ExitCode.SUCCESS
 
 
 def _without_display(source: ResolvedSource) -> Coroutine[Any, Any, int]:
@@ -178,15 +191,10 @@ async def _show_in_terminal(source: ResolvedSource) -> int:
 
     line = ProgressLine(sys.stderr)
     line.show(f"{PROGRAM}: starting")  # on a busy machine, the imports take seconds
-    from helios_desktop.cli.live_cluster import open_cluster  # noqa: PLC0415 - it loads numpy, which would delay --help
-    from helios_desktop.cli.overview import show_overview  # noqa: PLC0415 - as above
+    from helios_desktop.cli.overview import watch_cluster  # noqa: PLC0415 - it loads numpy, which would delay --help
 
     line.clear()
-
-    async with open_cluster(source) as cluster:
-        monitor = cluster.make_monitor(None)
-        await monitor.apply_seed_history()
-        return await show_overview(monitor, out=sys.stdout, err=sys.stderr)
+    return await watch_cluster(source, out=sys.stdout, err=sys.stderr)
 
 
 async def _print_incidents(recording: Path, *, reanalyzes: bool) -> int:
@@ -235,4 +243,7 @@ def _gui_startup_problem() -> str:
         load_window()
     except ImportError as error:
         return f"Cannot load Qt: {error}. Reinstall Helios Desktop."
-    return ""
+
+    from helios_desktop.qt.app import offscreen  # noqa: PLC0415 - Qt is optional and slow to import
+
+    return offscreen.plugin_problem() if os.environ.get("QT_QPA_PLATFORM") == "offscreen" else ""

@@ -1,10 +1,10 @@
-"""Run a monitor with a journal attached, and manage the journal files. Used by the GUI and the gateway."""
+"""Run a monitor with a journal attached, and manage the journal files."""
 
 import asyncio
 import os
 import time
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import AsyncIterator, Callable
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -37,6 +37,9 @@ KEPT_DEMOS: Final = 3
 """Number of old demo journals to keep."""
 LOCK_POLL_S: Final = 1.0
 """Interval for checking whether another process is still recording the cluster."""
+IN_USE: Final = (
+    "Not recorded: another process is recording this cluster to {path}. Recording starts when that process exits."
+)
 
 
 def describe_run(config: ClusterConfig, now_ns: EpochNs) -> RunInfo:
@@ -80,52 +83,53 @@ async def watch(
         refused: The rejected passwords shared by all monitors, or None to track them separately.
     """
     refused = refused or RefusedPasswords()
-    if _is_own_demo(config):
-        await in_thread(partial(remove_old_demos, folder))
-
     while True:
-        default_path = journal_of(config, folder, now_ns())
-        history = await in_thread(partial(_journal_info_of, config, default_path))
-        await in_thread(partial(checkpoint_crashed_run, history.path))
-        last_seen = await in_thread(partial(read_last_seen, history.path))
-        steady_ns = make_clock(now_ns)
-        make_monitor = partial(
-            Monitor,
-            config,
-            now_ns=steady_ns,
-            wall_ns=now_ns,
-            refused=refused,
-            fetch_history=fetch_history,
-            folder=folder,
-        )
-
-        run = replace(describe_run(config, steady_ns()), about=_metadata(config, history))
-        appender = JournalAppender(history.path, run, limits=limits)
-        try:
-            if await appender.open() is OpenResult.BUSY:
-                monitor = make_monitor()
-                on_monitor(monitor)
-                on_message(
-                    f"Not recorded: another process is recording this cluster to {history.path}. "
-                    "Recording starts when that process exits."
-                )
-                await _run_until_unlocked(monitor, history.path)
+        async with journaled_monitor(config, folder, now_ns, limits, refused) as (monitor, path):
+            on_monitor(monitor)
+            if monitor.recording is None:
+                on_message(IN_USE.format(path=path))
+                async with in_background(monitor.run(), "unrecorded monitor"):
+                    await wait_until_unlocked(path)
             else:
-                monitor = make_monitor(appender=appender, last_seen=last_seen)
-                _sync_metadata(monitor, appender, history)
-                await _record(monitor, on_monitor)
-        finally:
-            await appender.close()
+                await monitor.run()
         config = replace(monitor.config, seed_history=None)
 
 
-async def _record(monitor: Monitor, on_monitor: Callable[[Monitor], None]) -> None:
-    try:
+@asynccontextmanager
+async def journaled_monitor(
+    config: ClusterConfig,
+    folder: Path,
+    now_ns: Callable[[], EpochNs],
+    limits: Callable[[], RetentionLimits],
+    refused: RefusedPasswords,
+) -> AsyncIterator[tuple[Monitor, Path]]:
+    """Yield a monitor that is not running yet, and the path of its cluster's journal. See `watch` for the arguments.
+
+    The monitor's `recording` is None if another process has locked the journal.
+    """
+    if _is_own_demo(config):
+        await in_thread(partial(remove_old_demos, folder))
+    default_path = journal_of(config, folder, now_ns())
+    history = await in_thread(partial(_journal_info_of, config, default_path))
+    await in_thread(partial(checkpoint_crashed_run, history.path))
+    last_seen = await in_thread(partial(read_last_seen, history.path))
+    steady_ns = make_clock(now_ns)
+    make_monitor = partial(
+        Monitor, config, now_ns=steady_ns, wall_ns=now_ns, refused=refused, fetch_history=fetch_history, folder=folder
+    )
+
+    run = replace(describe_run(config, steady_ns()), about=_metadata(config, history))
+    appender = JournalAppender(history.path, run, limits=limits)
+    async with AsyncExitStack() as stack:
+        stack.push_async_callback(appender.close)
+        if await appender.open() is OpenResult.BUSY:
+            monitor = make_monitor()
+        else:
+            monitor = make_monitor(appender=appender, last_seen=last_seen)
+            stack.push_async_callback(monitor.close_recording)
+            _sync_metadata(monitor, appender, history)
         await monitor.apply_seed_history()
-        on_monitor(monitor)
-        await monitor.run()
-    finally:
-        await monitor.close_recording()
+        yield monitor, history.path
 
 
 def _journal_info_of(config: ClusterConfig, default: Path) -> JournalInfo:
@@ -195,10 +199,10 @@ def _smallest_clock_offset_ns(monitor: Monitor) -> int | None:
     return min((abs(offset_ns) for offset_ns in offsets_ns if offset_ns is not None), default=None)
 
 
-async def _run_until_unlocked(monitor: Monitor, path: Path) -> None:
-    async with in_background(monitor.run(), "unrecorded monitor"):
-        while await in_thread(partial(is_locked, path)):  # noqa: ASYNC110 - another process has the lock
-            await asyncio.sleep(LOCK_POLL_S)
+async def wait_until_unlocked(path: Path) -> None:
+    """Wait until no other process is recording to the journal at `path`."""
+    while await in_thread(partial(is_locked, path)):  # noqa: ASYNC110 - another process has the lock
+        await asyncio.sleep(LOCK_POLL_S)
 
 
 def journal_of(config: ClusterConfig, folder: Path, now_ns: EpochNs = 0) -> Path:

@@ -43,12 +43,14 @@ class StartOptions:
         resolve: A function that resolves the requested cluster. May prompt for a password or raise `ResolveError`.
         theme: "dark" or "light", or None for the configured theme.
         screenshot: Screenshot options, or None to run interactively.
+        script: Drives the window in screenshot mode, and takes the screenshot.
     """
 
     request: OpenRequest
     resolve: Callable[[SavedClusters, Secrets, Ask | None], Awaitable[ClusterConfig]]
     theme: str | None
     screenshot: Screenshot | None
+    script: Callable[[MainWindow, Screenshot], Awaitable[None]] = take_screenshot
 
 
 def run(start: StartOptions, opened: Callable[[MainWindow], None] = lambda window: None) -> int:
@@ -108,7 +110,7 @@ def run(start: StartOptions, opened: Callable[[MainWindow], None] = lambda windo
                 window.start_page.show_demo_starting("requested", is_true=False)
 
                 if screenshot:
-                    await take_screenshot(window, screenshot)
+                    await start.script(window, screenshot)
                 else:
                     components.start_session(request)
                     await window.wait_closed()
