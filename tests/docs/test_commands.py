@@ -16,6 +16,7 @@ import pytest
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.demo.embedded_gateway import embedded_gateway
 from helios_desktop.service import cli
+from tests.docs.test_readme import USAGE
 from tests.e2e import without_qt
 from tests.e2e.conftest import own_gateway
 from tests.support.command_line import parse, run
@@ -32,7 +33,8 @@ KNOWN: Final = {"helios-desktop", "helios-gateway", "make", "curl", "sqlite3"}
 
 def blocks(language: str = "sh") -> Iterator[str]:
     for page in PAGES:
-        yield from re.findall(rf"^```{language}\n(.*?)^```", page.read_text("utf-8"), re.MULTILINE | re.DOTALL)
+        text = page.read_text("utf-8").replace(USAGE, "")  # run by test_readme.py
+        yield from re.findall(rf"^```{language}\n(.*?)^```", text, re.MULTILINE | re.DOTALL)
 
 
 def shown(program: str) -> list[list[str]]:
