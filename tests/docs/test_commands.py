@@ -16,7 +16,6 @@ import pytest
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.demo.embedded_gateway import embedded_gateway
 from helios_desktop.service import cli
-from tests.docs.test_readme import USAGE
 from tests.e2e import without_qt
 from tests.e2e.conftest import own_gateway
 from tests.support.command_line import parse, run
@@ -33,7 +32,9 @@ KNOWN: Final = {"helios-desktop", "helios-gateway", "make", "curl", "sqlite3"}
 
 def blocks(language: str = "sh") -> Iterator[str]:
     for page in PAGES:
-        text = page.read_text("utf-8").replace(USAGE, "")  # run by test_readme.py
+        text = page.read_text("utf-8")
+        if page == ROOT / "README.md":
+            text = text.partition("## Usage")[0]  # test_readme.py runs that section
         yield from re.findall(rf"^```{language}\n(.*?)^```", text, re.MULTILINE | re.DOTALL)
 
 
