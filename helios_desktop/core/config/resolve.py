@@ -173,17 +173,14 @@ async def resolve_cluster(
     has_token = credentials is not None and bool(credentials.token)
     if not allows_plain_text and (username or source.token_file or has_token):
         await _refuse_plain_text(addresses, may_resolve_later=is_unattended)
-    if credentials is None and username == saved.username and store.is_locked(saved):
-        credentials = _with_consent(source, await _ask_despite_keyring(store, saved, prompt))
-    elif credentials is None and username:
-        lacks_keyring = username == saved.username and not secrets.is_persistent
-        credentials = await _ask_password(username, short_name(addresses), prompt, lacks_keyring=lacks_keyring)
+    if credentials is None:
+        credentials = await _ask_credentials(source, saved, short_name(addresses), store, secrets, prompt)
 
     can_secrets_change = bool(source.password_file or source.token_file or saved_cluster)
     config = ClusterConfig(
         short_name(addresses) if saved_cluster is None else saved.name,
         addresses,
-        credentials or Credentials(),
+        credentials,
         environment=saved.environment,
         colour=saved.colour,
         opaque_token_life_s=saved.opaque_token_life_s,
@@ -227,11 +224,11 @@ async def _find_credentials(
     # The keyring only holds secrets for the saved username.
     if credentials is None and saved_cluster is not None and username == saved_cluster.username:
         credentials = await store.load(saved_cluster)
-    return _with_consent(source, credentials)
+    return None if credentials is None else _with_tls_options(source, credentials)
 
 
-def _with_consent(source: SourceOptions, credentials: Credentials | None) -> Credentials | None:
-    if credentials is None or credentials.scope is None:
+def _with_tls_options(source: SourceOptions, credentials: Credentials) -> Credentials:
+    if credentials.scope is None:
         return credentials
 
     # An explicit TLS option is consent to that option, for this run only.
@@ -414,17 +411,29 @@ def _given_credentials(source: SourceOptions, username: str, environment: Mappin
     return None
 
 
-async def _ask_despite_keyring(store: CredentialStore, saved: SavedCluster, prompt: Ask | None) -> Credentials:
-    credentials = None if prompt is None else await store.ask(saved, prompt)
-    if credentials is None:
-        raise KeyringLockedError(
-            f"Cannot read the password of “{saved.name}”: unlock the system's keyring, {_PASSWORD_ADVICE}."
-        )
-    return credentials
+async def _ask_credentials(
+    source: SourceOptions,
+    saved: SavedCluster,
+    address: str,
+    store: CredentialStore,
+    secrets: Secrets,
+    prompt: Ask | None,
+) -> Credentials:
+    username = source.username or saved.username
+    if not username:
+        return Credentials()
 
+    is_saved_user = username == saved.username
+    if is_saved_user and store.is_locked(saved):
+        credentials = None if prompt is None else await store.ask(saved, prompt)
+        if credentials is None:
+            raise KeyringLockedError(
+                f"Cannot read the password of “{saved.name}”: unlock the system's keyring, {_PASSWORD_ADVICE}."
+            )
+        return _with_tls_options(source, credentials)
 
-async def _ask_password(username: str, address: str, prompt: Ask | None, *, lacks_keyring: bool) -> Credentials:
     if prompt is None:
+        lacks_keyring = is_saved_user and not secrets.is_persistent
         problem = "No keyring is reachable for the password of" if lacks_keyring else "No password for"
         raise MissingLoginError(f"{problem} {username}, and no terminal to ask for it: {_PASSWORD_ADVICE}.")
     password = await prompt(Question(address, f"Password for {username} at {address}:"))
