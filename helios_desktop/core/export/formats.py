@@ -16,7 +16,7 @@ from helios_desktop.core.export.event_source import SourceReader
 from helios_desktop.core.export.markdown import markdown_header, markdown_lines
 from helios_desktop.core.export.metadata import ExportMetadata
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.formatting import moment
+from helios_desktop.core.model.formatting import moment, repeated_offset
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.timeline.row import Row
 from helios_protocol.json_codec import DECODE_ERRORS
@@ -84,7 +84,7 @@ def log_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
         message = {key: record[key] for key in keys if record.get(key)}
     additions = {key: record[key] for key in ("summary", "node", "nodes", "duration", "end") if record.get(key)}
     text = _GO_ESCAPED.sub(lambda match: _GO_ESCAPES[match[0]], _encode_sorted(message | additions).decode())
-    return f"{moment(row.at_ns // NS * NS, zone):%Y/%m/%d %H:%M:%S} {text}\n"
+    return f"{moment(row.at_ns // NS * NS, zone):%Y/%m/%d %H:%M:%S}{repeated_offset(row.at_ns, zone)} {text}\n"
 
 
 def _received_message(event: Event | None) -> dict[str, Any] | None:

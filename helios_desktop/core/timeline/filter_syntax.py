@@ -24,9 +24,9 @@ _VALUE: Final = rf'(?:{_DATE_AND_CLOCK}|"(?:[^"\\]|\\.)*"?|[^\s,"]+)'
 _TOKEN: Final = re.compile(
     rf"(?P<not>-?)(?P<key>{'|'.join(KEYS)}):(?P<values>(?:{_VALUE}|,)*)(?!\S)"
     r"|/(?P<pattern>(?:[^/\\]|\\.)+)/(?!\S)"
-    r'|(?P<minus>-?)(?P<quoted>"(?:[^"\\]|\\.)*"?)(?!\S)'
+    r'|(?P<minus>-?)(?:(?P<field>\w+)[:=])?(?P<quoted>"(?:[^"\\]|\\.)*"?)(?!\S)'
     r"|-(?P<hidden>\S+)"
-    r'|(?P<word>\w+[:=]"[^"]*"(?!\S)|\S+)',
+    r"|(?P<word>\S+)",
     re.DOTALL,
 )
 _VALUES: Final = re.compile(_VALUE, re.DOTALL)
@@ -73,11 +73,11 @@ def parse_filter(text: str, data_ns: RangeNs = (0, 0), zone: Zone = UTC) -> Even
                 raise FilterTextError("A filter can have only one regular expression: combine them, as in /a|b/.")
             pattern = token["pattern"].replace(r"\/", "/")
         elif token["quoted"] is not None and _PUNCTUATION.search(quote := _unquoted(token["quoted"])):
-            literals.append(LiteralText(quote, is_hidden=bool(token["minus"])))
+            literals.append(LiteralText(quote, is_hidden=bool(token["minus"]), field=token["field"] or ""))
         elif token["hidden"] is not None or token["minus"]:
-            hidden.append(_as_phrase(token["hidden"] or _unquoted(token["quoted"])))
+            hidden.append(token["hidden"] or _as_phrase(token))
         elif token["key"] is None:
-            words.append(_as_phrase(token["word"] or _unquoted(token["quoted"])))
+            words.append(token["word"] or _as_phrase(token))
         elif values := [_unquoted(value) for value in _VALUES.findall(token["values"])]:
             key = token["key"]
             is_hidden = bool(token["not"])
@@ -131,7 +131,7 @@ def filter_text(event_filter: EventFilter, zone: Zone = UTC) -> str:
             parts.append(f"{key}:{date_time_text(at_ns, zone, digits=digits)}")
     parts += [word if _is_plain_word(word) else _quoted(word) for word in event_filter.text.split()]
     parts += [f"-{word}" for word in event_filter.hidden_text.split()]
-    parts += [("-" if literal.is_hidden else "") + _quoted(literal.text) for literal in event_filter.literals]
+    parts += map(_literal_term, event_filter.literals)
     if event_filter.pattern:
         parts.append(
             "/" + re.sub(r"\\.|/", lambda found: r"\/" if found[0] == "/" else found[0], event_filter.pattern) + "/"
@@ -212,12 +212,19 @@ def _unquoted(value: str) -> str:
     return re.sub(r'\\(["\\])', r"\1", value[1:].removesuffix('"'))
 
 
-def _as_phrase(text: str) -> str:
-    """Turn a phrase into a single search term: `slow disk` becomes `slow-disk`.
+def _as_phrase(token: re.Match[str]) -> str:
+    """Turn a quoted phrase into a single search term: `slow disk` becomes `slow-disk`.
 
     Filters match hyphenated words as a phrase.
     """
+    text = f"{token['field'] or ''} {_unquoted(token['quoted'])}"
     return "-".join(text.split())
+
+
+def _literal_term(literal: LiteralText) -> str:
+    sign = "-" if literal.is_hidden else ""
+    field = f"{literal.field}=" if literal.field else ""
+    return sign + field + _quoted(literal.text)
 
 
 def _is_plain_word(word: str) -> bool:

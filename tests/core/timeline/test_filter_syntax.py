@@ -28,7 +28,10 @@ FILTERS = st.builds(
     types=st.none() | TYPES,
     hidden_types=HIDDEN | TYPES,
     text=st.lists(st.from_regex(r"\w{1,6}(-\w{1,6})?", fullmatch=True).map(str.lower), max_size=3).map(" ".join),
-    literals=st.lists(st.builds(LiteralText, PUNCTUATED, is_hidden=st.booleans()), max_size=2).map(tuple),
+    literals=st.lists(
+        st.builds(LiteralText, PUNCTUATED, is_hidden=st.booleans(), field=st.sampled_from(("", "key", "node"))),
+        max_size=2,
+    ).map(tuple),
     severities=st.none() | st.frozensets(st.sampled_from(Severity), min_size=1),
     nodes=st.none() | NAMES,
     hidden_nodes=HIDDEN,

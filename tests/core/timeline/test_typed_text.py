@@ -1,10 +1,12 @@
 """Timestamps and quoted text that users paste into a filter."""
 
 from collections.abc import Callable
-from datetime import UTC, timedelta, timezone, tzinfo
+from datetime import UTC, datetime, timedelta, timezone, tzinfo
 from functools import partial
+from zoneinfo import ZoneInfo
 
 import pytest
+from msgspec.structs import replace
 
 from helios_desktop.core.export.csv_columns import spreadsheet_time
 from helios_desktop.core.export.formats import log_line
@@ -16,6 +18,7 @@ from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.timestamps import NS, format_timestamp
 
 AT_NS = 1_800_000_000 * NS
+ROW = Row(key="", at_ns=0, kind=RowKind.OTHER, type="", subject="")
 FORMATS: dict[str, Callable[[int, tzinfo], str]] = {
     "markdown": date_time_text,
     "with zone": partial(date_time_text, with_zone=True),
@@ -25,9 +28,7 @@ FORMATS: dict[str, Callable[[int, tzinfo], str]] = {
     "json": lambda at_ns, _zone: format_timestamp(at_ns),
     "csv": lambda at_ns, zone: spreadsheet_time(moment(at_ns, zone)),
     "graph table": lambda at_ns, zone: moment(at_ns, zone).isoformat(" ", "milliseconds"),
-    "log": lambda at_ns, zone: log_line(Row(key="", at_ns=at_ns, kind=RowKind.OTHER, type="", subject=""), None, zone)[
-        :19
-    ],
+    "log": lambda at_ns, zone: log_line(replace(ROW, at_ns=at_ns), None, zone).partition(" {")[0],
 }
 
 
@@ -44,6 +45,16 @@ def test_timestamp_round_trip(name: str, zone: tzinfo) -> None:
     assert (event_filter.since_ns, event_filter.text) == (AT_NS, "disk")
 
 
+@pytest.mark.parametrize("hour", [0, 1])
+@pytest.mark.parametrize("name", sorted(FORMATS.keys() - {"csv"}))
+def test_repeated_hour_round_trip(name: str, hour: int) -> None:
+    """Spreadsheets cannot read offsets, so CSV files have the exact time in another column."""
+    zone = ZoneInfo("Europe/Berlin")
+    at_ns = int(datetime(2026, 10, 25, hour, 30, tzinfo=UTC).timestamp()) * NS
+
+    assert parse_filter(f"since:{FORMATS[name](at_ns, zone)}", zone=zone).since_ns == at_ns
+
+
 def test_written_zone_overrides_display_zone() -> None:
     assert resolve(parse_instant("2027-01-15 03:00:00.250 UTC-05:00"), 0, 0, UTC) == AT_NS + NS // 4
 
@@ -56,6 +67,9 @@ def test_written_zone_overrides_display_zone() -> None:
         ('"A.B"', "key a.b", "key a-b"),
         ('"shard1"', "shard1 failed", "shard12 failed"),
         ('"/shard1"', "/data/shard1", "/data/shard12"),
+        ('key="a.b c"', 'key="a.b c"', 'key="a-b c"'),
+        ('key:"a.b"', '{"key": "a.b"}', '{"other": "a.b"}'),
+        ('key="a b"', "key=a b", "key=a c"),
         ('"1.5"', "took 1.5 s", "took 11.5 s"),
         (r'"key \"a\""', 'key "a" is missing', "key a is missing"),
     ],

@@ -1,11 +1,22 @@
-"""Snapshots and a stopped node's errors in the window's timeline."""
+"""Snapshots, a stopped node's errors and missed incidents in the window's timeline."""
+
+import json
+from pathlib import Path
 
 import pytest
+from PySide6.QtCore import QEvent
+from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.timeline.row import RowKind
+from helios_desktop.core.journal.reader import LAST, JournalReader
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.timeline.index import EventIndex
+from helios_desktop.core.timeline.row import Query, RowKind
 from helios_desktop.qt.timeline.model import Line
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_protocol.timestamps import NS
 from tests.support.fakes import FakeCluster, show
+from tests.support.journals import write_journal
 from tests.support.reducer_driver import STOPPED
 from tests.support.waiting import until
 
@@ -47,3 +58,35 @@ async def test_stop_errors_fold_into_fault(window: MainWindow, live: FakeCluster
 
     assert group.row.kind is (RowKind.FAULTS if has_flag else RowKind.ERRORS)
     assert [line.row.type for line in model.lines if line.is_inside] == ["error"] * 30
+
+
+@pytest.mark.parametrize("is_stored", [True, False])
+def test_bundles_keep_unflagged_errors_apart(tmp_path: Path, is_stored: bool) -> None:
+    flags = [True] * 20 + [False] * 5 + [True] * 20
+    frames = [json.dumps({"type": "error", "data": STOPPED | {"node_stopped": flag}}) for flag in flags]
+    path = tmp_path / "errors.helios"
+    events = write_journal(path, [Observation("a", 1, at * NS, Kind.FRAME, text) for at, text in enumerate(frames, 1)])
+
+    with JournalReader(path) as reader:
+        index = EventIndex(reader)
+        if is_stored:
+            index.add_stored(reader, 0, LAST)
+        else:
+            index.add(list(enumerate(events)))
+        rows = list(index.rows(Query(is_bundled=True), EventFilter(), is_backwards=False))
+
+    assert sum(row.count for row in rows if row.is_stop_report) == 40
+
+
+@pytest.mark.parametrize("width", [1280, 1366, 1920])
+async def test_new_incidents_leave_filter_field(window: MainWindow, live: FakeCluster, width: int) -> None:
+    window.resize(width, 800)
+    await lines_of(window, live)
+    header = window.panels.timeline.header
+    await until(header.search.isVisible)
+
+    header.show_new_incidents(12)
+    QApplication.sendPostedEvents(None, QEvent.Type.LayoutRequest)
+
+    assert header.search.isVisible()
+    assert not header.search.geometry().intersects(header.unseen_button.geometry())
