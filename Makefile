@@ -1,5 +1,5 @@
 # Development tasks. Each target creates or updates .venv as needed. Run `make` to list the targets.
-.PHONY: help demo cluster server test check lint coverage docs bench package lock clean
+.PHONY: help demo cluster fleet server test check lint coverage docs bench package lock clean
 PYTHON ?= python3
 export PYTHON
 VENV = .venv
@@ -20,6 +20,13 @@ demo: ## open the app on a local demo cluster; without a display, run a short to
 cluster: ## start a real Raft cluster of three PySyncObj nodes; try ARGS=--help
 	@packaging/make-venv.sh cluster $(VENV)
 	@exec $(BIN)/python server/examples/pysyncobj_cluster.py $(ARGS)
+
+fleet: export PATH := $(PATH):$(or $(HELIOS_NATS),$(CURDIR)/build/nats/usr/sbin):/usr/sbin
+fleet: ## start NATS, three recorders and four simulated clusters; try ARGS=--help
+	@packaging/make-venv.sh cluster $(VENV)
+	@packaging/make-venv.sh server $(VENV)
+	@command -v nats-server >/dev/null || packaging/get-servers.sh nats || true
+	@exec $(BIN)/python server/examples/recorder_fleet.py $(ARGS)
 
 server: ## install both programs without Qt, for a headless server
 	@packaging/make-venv.sh server $(VENV)

@@ -1,7 +1,9 @@
 #!/bin/sh
 # Download Debian's packages of the servers used by the slow tests, and unpack them into build/ without installing.
 # Also works on Debian 12, whose own versions are too old. Uses Debian's newest etcd, falling back to stable.
+# An argument (etcd, nats or prometheus) selects one server.
 set -eu
+wanted=${1:-}
 cd "$(dirname "$0")/.."
 build=$PWD/build
 log=$build/servers.log
@@ -33,6 +35,7 @@ unpack() (
 get() {
     releases=$1
     shift
+    [ "${wanted:-$1}" = "$1" ] || return 0
     variable=HELIOS_$(echo "$1" | tr '[:lower:]' '[:upper:]')
     if [ -d "$build/$1" ] || [ -n "$(printenv "$variable")" ]; then return; fi
     for release in $releases; do

@@ -60,24 +60,24 @@ class Example:
         os.kill(int(re.findall(r"kill -USR1 (\d+)", self.output)[-1]), signal.SIGUSR1)
 
 
-def three_free_ports() -> int:
-    """Return the first of three consecutive free ports.
+def free_ports(count: int) -> int:
+    """Return the first of `count` consecutive free ports.
 
     They are below the ephemeral range, so they stay free while a node is down.
     """
     for first in range(21_000 + os.getpid() % 3_000 * 3, 32_000, 3):
         with suppress(OSError), ExitStack() as stack:
-            for port in range(first, first + 3):
+            for port in range(first, first + count):
                 stack.enter_context(socket.create_server(("127.0.0.1", port)))
             return first
-    pytest.fail("no three ports in a row are free")
+    pytest.fail(f"no {count} ports in a row are free")
 
 
 @asynccontextmanager
 async def running_example(folder: Path, *arguments: str) -> AsyncIterator[Example]:
     """Run the example with its data in `folder`. Yield once writes succeed or the process has exited."""
     process = await asyncio.create_subprocess_exec(
-        *(sys.executable, str(EXAMPLE), "--port", str(three_free_ports()), *arguments),
+        *(sys.executable, str(EXAMPLE), "--port", str(free_ports(3)), *arguments),
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.STDOUT,
         env=os.environ | {"TMPDIR": str(folder), "PYTHONUNBUFFERED": ""},
