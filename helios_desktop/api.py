@@ -13,7 +13,7 @@ import itertools
 import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
@@ -218,6 +218,7 @@ async def connect(
     except ResolveError as error:
         raise ConnectError(str(error)) from None
 
+    config = replace(config, needs_cluster_name=True)
     monitor = Monitor(config, now_ns=make_clock(), wall_ns=time.time_ns, folder=journal_folder())
     async with in_background(monitor.run(), "monitor") as running:
         await _wait_until_connected(monitor)

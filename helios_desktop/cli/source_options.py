@@ -145,7 +145,7 @@ async def open_cluster_config(source: ResolvedSource) -> AsyncIterator[ClusterCo
         config = await source.resolve(SavedClusters(), secrets)
         if config.skips_verify:
             print_message(sys.stderr, f"Warning: {NOT_VERIFIED}")
-        yield config
+        yield replace(config, needs_cluster_name=True)
 
 
 def _complete(context: click.Context, _argument: click.Parameter, incomplete: str) -> list[CompletionItem]:

@@ -27,6 +27,7 @@ from helios_gateway.admission.certificates import CertificateError, Certificates
 from helios_gateway.admission.connections import Port, PortError
 from helios_gateway.admission.metrics_token import MetricsTokenError, read_metrics_token
 from helios_gateway.gateway import Gateway, GatewayOptions, SourceError, Workload
+from helios_protocol.endpoints import CLUSTER_PREFIX
 from helios_system.compat import IS_WINDOWS
 from helios_system.tasks import run_until_first_completed
 
@@ -338,7 +339,8 @@ async def _serve(
             _print_status(config, f"serving {node} at {url}" if node else f"open {url} in a browser")
         if len(gateway.ports) == 1:
             user = "admin" if accounts.is_demo() else "NAME"
-            _print_status(config, f"to see the whole cluster in the app, run: helios-desktop {url} --user {user}")
+            path = f"{CLUSTER_PREFIX}/CLUSTER" if len(workload.clusters) > 1 else ""
+            _print_status(config, f"to see the whole cluster in the app, run: helios-desktop {url}{path} --user {user}")
 
     return await service.run(announce)
 

@@ -9,7 +9,6 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequenc
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, cast
-from urllib.parse import quote
 
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
@@ -24,14 +23,14 @@ from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import ClusterBackend, NodeRemoved, NodeStarted, NodeStopped, Notice
 from helios_gateway.http.api_documents import add_document_routes
 from helios_gateway.http.health import PROBE_PATHS, GatewayHealth, add_health_routes
-from helios_gateway.http.page import add_page_routes
+from helios_gateway.http.page import add_cluster_list, add_page_routes
 from helios_gateway.http.recording_queue import RecordingQueue
 from helios_gateway.http.rest import LoginRoutes, add_admin_routes, add_recording_route
 from helios_gateway.metrics.counters import Gauges, Metrics, RejectionReason
 from helios_gateway.websocket.envelopes import EnvelopeEncoder
 from helios_gateway.websocket.hub import Hub
 from helios_gateway.websocket.route import SocketRoute
-from helios_protocol.endpoints import LOGIN_PATHS
+from helios_protocol.endpoints import CLUSTER_PREFIX, LOGIN_PATHS, RECORDER_HEADER, ClusterMatch, cluster_path
 from helios_protocol.json_codec import encode
 from helios_protocol.messages import ServerError
 from helios_protocol.timestamps import EpochNs
@@ -60,7 +59,6 @@ _COUNTED_ERRORS: Final[dict[int, tuple[RejectionReason, str]]] = {
     415: ("body_encoding", "a request's body is compressed"),
 }
 _PORT_RETRY_S = 1.0
-CLUSTER_PREFIX: Final = "/clusters"
 _log = logging.getLogger(__name__)
 
 
@@ -284,7 +282,7 @@ class Gateway:
     def paths(self) -> dict[str, str]:
         """Return the URL prefix of each cluster by name: "" for the first cluster, `/clusters/NAME` for the others."""
         first, *others = self._hubs
-        return {first: ""} | {name: f"{CLUSTER_PREFIX}/{quote(name, safe='')}" for name in others}
+        return {first: ""} | {name: cluster_path(name) for name in others}
 
     async def drain(self, within_s: float) -> None:
         """Reject new clients and ask connected clients to disconnect.
@@ -339,14 +337,17 @@ class Gateway:
         recording_queue = RecordingQueue()
 
         def add_routes(router: web.UrlDispatcher, hub: Hub) -> None:
-            login_routes.add_to(router)
             add_admin_routes(router, hub.cluster, access, node)
             add_recording_route(router, hub.cluster, access, recording_queue)
             SocketRoute(hub, access, self.client_limits, node).add_to(router)
             add_document_routes(router, is_simulated=hub.cluster.is_simulated)
 
+        # Any name is accepted here, so that a client with a mistyped name can log in and list the right ones.
+        for prefix in ("", f"{CLUSTER_PREFIX}/{{name:[^/]+}}") if any(self._hubs) else ("",):
+            login_routes.add_to(app.router, prefix)
+            add_cluster_list(app.router, access, self.paths(), prefix)
         add_routes(app.router, self.hub)
-        add_page_routes(app.router, access, self.paths())
+        add_page_routes(app.router)
         for name in filter(None, self._hubs):
             part = web.UrlDispatcher()
             add_routes(part, self._hubs[name])
@@ -364,7 +365,16 @@ class Gateway:
         app.on_response_prepare.append(access.add_cors_headers)
         app.on_response_prepare.append(_set_server_header)
         app.on_response_prepare.append(_skip_chunks)
+        if self.cluster.extensions.write_recording is not None:
+            app.on_response_prepare.append(self._set_recorder_header)
         return app
+
+    async def _set_recorder_header(self, request: web.Request, response: web.StreamResponse) -> None:
+        if request.path.startswith(f"{CLUSTER_PREFIX}/"):
+            match = ClusterMatch.EXACT if request.match_info.http_exception is None else ClusterMatch.NONE
+        else:
+            match = ClusterMatch.FIRST if len(self._hubs) > 1 else ClusterMatch.EXACT
+        response.headers[RECORDER_HEADER] = match
 
     def _on_notice(self, notice: Notice) -> None:
         if isinstance(notice, NodeStopped | NodeStarted | NodeRemoved):

@@ -9,6 +9,8 @@ from aiohttp import web
 from aiohttp.abc import AbstractAccessLogger
 from aiohttp.http_exceptions import HttpProcessingError
 
+from helios_system.log_levels import NOTICE
+
 REQUEST_LOG: Final = logging.getLogger("helios_gateway.requests")
 """Logger that aiohttp uses for failed requests."""
 EXTRA_FIELDS: Final = "facts"
@@ -30,7 +32,7 @@ def configure(level: str, form: str) -> None:
     handler.setFormatter(JsonLines() if form == "json" else TextLines())
     root = logging.getLogger()
     root.addHandler(handler)
-    root.setLevel(level.upper())
+    root.setLevel(NOTICE if level == "notice" else level.upper())
 
 
 def reset() -> None:

@@ -2,6 +2,7 @@
 
 from enum import StrEnum
 from typing import Final
+from urllib.parse import quote
 
 from msgspec import Struct
 
@@ -19,6 +20,25 @@ RECORDING_PATH: Final = "/api/recording"
 """
 MAX_RECORDING_NS: Final = 3600 * 1_000_000_000
 """Maximum time range of a single recording download."""
+PARTIAL_HEADER: Final = "Helios-Partial"
+"""Response header of a recording download that may lack data, because NATS or another recorder did not respond."""
+CLUSTERS_PATH: Final = "/api/clusters"
+CLUSTER_PREFIX: Final = "/clusters"
+RECORDER_HEADER: Final = "Helios-Recorder"
+"""Response header with a `ClusterMatch`. Only recorders send it."""
+
+
+class ClusterMatch(StrEnum):
+    """How a request's path selects one of a recorder's clusters."""
+
+    EXACT = "exact"
+    FIRST = "first"  # the path has no name, and there are several clusters
+    NONE = "none"
+
+
+def cluster_path(name: str) -> str:
+    """Return the URL prefix of a recorder's cluster."""
+    return f"{CLUSTER_PREFIX}/{quote(name, safe='')}"
 
 
 class LoginRequest(Struct, frozen=True, gc=False):

@@ -16,7 +16,7 @@ from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode
 from helios_desktop.cli.live_cluster import exit_code_for
-from helios_desktop.cli.output import ProgressLine, run_job
+from helios_desktop.cli.output import ProgressLine, print_message, run_job
 from helios_desktop.cli.recordings import check_new_file, print_saved
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import ResolvedSource, open_cluster_config, recorder_argument
@@ -29,7 +29,7 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.fetching import download_part, split_hours
-from helios_desktop.core.recordings.saving import concatenate
+from helios_desktop.core.recordings.saving import join_downloads
 from helios_desktop.core.recordings.time_parser import BeforeEnd, Instant, TimeParseError
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.registry import SOURCES
@@ -98,7 +98,7 @@ async def fetch(config: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
         raise CommandError(ExitCode.FAILURE, str(write_error(path, error))) from None
     with scratch as folder:
         parts = await _fetch_until_signal(config, since_ns, until_ns, Path(folder), path, err)
-        manifest = await run_job(partial(concatenate, parts, path, at_ns), "saving", err=err)
+        manifest = await run_job(partial(join_downloads, parts, path, at_ns), "saving", err=err)
     print_saved(path, manifest, err)
     return ExitCode.SUCCESS
 
@@ -114,8 +114,9 @@ async def _fetch_until_signal(
         CommandError: The download failed, a signal interrupted it, or nothing was recorded in the range.
     """
     stopped: list[CommandResult] = []
+    warnings: set[str] = set()
     line = ProgressLine(err)
-    fetching = asyncio.create_task(_fetch_all(config, since_ns, until_ns, folder, line), name="fetch")
+    fetching = asyncio.create_task(_fetch_all(config, since_ns, until_ns, folder, line, warnings.add), name="fetch")
 
     def stop(result: CommandResult) -> None:
         stopped.append(result)
@@ -136,6 +137,8 @@ async def _fetch_until_signal(
         raise CommandError(ExitCode.FAILURE, str(write_error(path, error))) from None
     finally:
         line.clear()
+    for warning in sorted(warnings):
+        print_message(err, warning)
     if not parts:
         since, until = (log_time_text(time_ns, None) for time_ns in (since_ns, until_ns))
         hint = "Only a recorder (helios-gateway --cluster) records, and only while it is running."
@@ -161,7 +164,7 @@ def find_range(options: FetchOptions, now_ns: int) -> RangeNs:
 
 
 async def _fetch_all(
-    config: ClusterConfig, since_ns: int, until_ns: int, folder: Path, line: ProgressLine
+    config: ClusterConfig, since_ns: int, until_ns: int, folder: Path, line: ProgressLine, warn: Callable[[str], None]
 ) -> list[Path]:
     """Download the time range to `folder`, one file per hour, and return the paths.
 
@@ -172,7 +175,7 @@ async def _fetch_all(
         raise CallError(Failure(Cause.NOT_FOUND))
     parts: list[Path] = []
     line.show("helios-desktop: connecting")
-    async with source.open_download(config.endpoint(config.address)) as download:
+    async with source.open_download(config.endpoint(config.address), warn) as download:
         for start_ns, end_ns in split_hours(since_ns, until_ns):
             part = folder / f"{start_ns}{RECORDING_SUFFIX}"
             if await download_part(download, start_ns, end_ns, part):

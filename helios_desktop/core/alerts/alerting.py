@@ -1,5 +1,6 @@
 """Evaluate a monitored cluster's alerts and dispatch notifications. Independent of the GUI."""
 
+import logging
 import socket
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
@@ -16,11 +17,15 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.observation import ClockChange, Kind, Observation
 from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.monitor.journaling import notification_log_of
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_system.log_levels import NOTICE
 from helios_system.tasks import in_background
+
+_log = logging.getLogger(__name__)
 
 
 class ClusterAlerting:
@@ -111,6 +116,9 @@ class ClusterAlerting:
         self._alerts, changed = check_alerts(before, replace(found, conditions=conditions), observation.received_ns)
         if changed or _texts(before) != _texts(self._alerts):
             self._on_change()
+        for alert in changed:
+            status = alert.severity.name.lower() if alert.until_ns is None else "resolved"
+            _log.log(NOTICE, "%s: alert (%s): %s", self.source.config.name, status, plain_numbers(alert.text))
         self.notifier.update(self.source, self._alerts, changed)
         self._notify_about(changed)
 

@@ -75,6 +75,8 @@ class ClusterConfig:
             have never worked.
         read_credentials: Reloads the credentials from their file or the keyring, returning None if there are none. The
             field itself is None if the credentials cannot change.
+        needs_cluster_name: Whether to refuse the bare address of a recorder that has several clusters, unless it is
+            saved. For front ends that cannot offer a choice.
         keeps_recent_only: Whether to keep only the last few minutes in memory, for monitors without a GUI.
         slowdown: The multiplier for the polling interval of etcd members.
         throttle: Slows polling further under overload. Shared by all of a recorder's clusters, or None for a fixed
@@ -105,6 +107,7 @@ class ClusterConfig:
     read_credentials: Callable[[], Awaitable[Credentials | None]] | None = field(
         default=None, compare=False, repr=False
     )
+    needs_cluster_name: bool = False
     keeps_recent_only: bool = False
     slowdown: int = 1
     throttle: Throttle | None = None
@@ -136,6 +139,8 @@ class ClusterConfig:
             self.opaque_token_life_s,
             self.login_path,
             self.metrics_port,
+            allows_recorder=len(self.addresses) == 1,
+            needs_cluster_name=self.needs_cluster_name and not self.saved_id,
         )
 
     @property

@@ -26,6 +26,9 @@ Slowdown = Annotated[int, Meta(ge=1, le=MAX_SLOWDOWN)]
 MONITOR: Final = ""
 """Placeholder observer name for clock ticks, which come from the monitor itself rather than from a server."""
 
+HANDOVER: Final = "handover"
+"""The `source` of a CONNECTION observation after which another recorder's connection supplies the data."""
+
 HELIOS_SOURCE: Final = "helios"
 """Name of the default protocol, assumed for any address or server that does not specify one."""
 LOG_SOURCE: Final = "etcd logs"
@@ -128,6 +131,7 @@ class Cause(StrEnum):
     ADDRESS_REMOVED = "address_removed"  # the user removed the address while the monitor was running
     UNAPPROVED = "unapproved"  # the host or its TLS settings are outside the scope of the stored secret
     UNSUPPORTED = "unsupported"  # this installation cannot connect to such an address
+    RECORDER_ADDRESS = "recorder_address"  # the addresses do not identify one cluster at one recorder
     SLOW_LINK = "slow_link"  # data arrives, but so slowly that messages are late
     SLEPT = "slept"  # the host was asleep, or the process was frozen
     INTERNAL_ERROR = "internal_error"  # an unexpected exception in the application
@@ -185,6 +189,8 @@ class Diagnosis(StrEnum):
     CLIENT_CERTIFICATE_FOR_SERVERS = auto()
     CLIENT_CERTIFICATE_REJECTED = auto()
     PLUGIN_BLOCKS_SOCKET = auto()  # the Go gateway's `http_access` plugin (wire.md §2)
+    UNKNOWN_CLUSTER = auto()
+    RECORDER_IN_LIST = auto()
     REVISION_COMPACTED = auto()
     SSH_REMOVED = auto()
     ETCD_EXTRA_MISSING = auto()

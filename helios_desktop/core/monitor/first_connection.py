@@ -57,6 +57,7 @@ class FailureKind(IntEnum):
     CREDENTIALS_REFUSED = auto()
     NOT_ADMIN = auto()
     PLAIN_TEXT = auto()
+    RECORDER_ADDRESS = auto()
     NO_STATUS = auto()
     CANNOT_CONNECT = auto()
 
@@ -64,6 +65,7 @@ class FailureKind(IntEnum):
 _KINDS: Final = {
     Cause.PLAIN_TEXT: FailureKind.PLAIN_TEXT,
     Cause.BAD_CREDENTIALS: FailureKind.CREDENTIALS_REFUSED,
+    Cause.RECORDER_ADDRESS: FailureKind.RECORDER_ADDRESS,
     Cause.NOT_ADMIN: FailureKind.NOT_ADMIN,
     Cause.LOGIN_EXPIRED: FailureKind.CREDENTIALS_REFUSED,
     Cause.REVOKED: FailureKind.CREDENTIALS_REFUSED,

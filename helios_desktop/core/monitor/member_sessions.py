@@ -28,6 +28,7 @@ from helios_desktop.core.model.observation import (
     connection_change,
     connection_observation,
 )
+from helios_desktop.core.monitor.connection_log import ConnectionLog
 from helios_desktop.core.monitor.known_members import KnownMembers
 from helios_desktop.core.monitor.polling import histograms_of, messages_to_poll
 from helios_desktop.core.monitor.rate_limit import (
@@ -44,6 +45,7 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.retry import RetryScheduler
 from helios_desktop.core.sources.poll_rate import PollRate
+from helios_desktop.core.sources.recorder_clusters import RecorderClusters
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.rejected_session import RejectedSession
 from helios_desktop.core.sources.source import GatewaySession, Identity, SessionOptions, SourceSession
@@ -118,6 +120,9 @@ class MemberSessions:
         self._refused = refused
         self._on_observation = on_observation
         self._on_relayed = on_relayed
+
+        self._connection_log = ConnectionLog()
+        self.recorder_clusters: RecorderClusters | None = None
 
         # The running sessions, by name
         self._group: asyncio.TaskGroup | None = None
@@ -202,6 +207,7 @@ class MemberSessions:
         """
         name = observation.observer
         change = self._retries.on_change(name, connection_change(observation), self._steady_ns())
+        self._connection_log.add(self._owner.config.name, name, change)
         return connection_observation(name, observation.epoch, observation.received_ns, change)
 
     def retry_rejected(self) -> None:
@@ -319,7 +325,6 @@ class MemberSessions:
                 if end.cancelled() or not end.done():
                     return
 
-                _log.warning("%s: rate limit exceeded; disconnected for %.0f s", name, limiter.pause_s)
                 backoff = ConnectionChange(
                     phase=Phase.BACKOFF,
                     cause=Cause.TOO_MUCH_DATA,
@@ -375,9 +380,15 @@ class MemberSessions:
             may_try=lambda: self._spend_one(self._probe_limiter, "member address probes"),
             relay_protocols=OFFERED_PROTOCOLS if can_be_relayed else (),
             on_relayed=self._on_relayed,
+            on_clusters=self._set_recorder_clusters,
         )
         session = _new_session(config, address, options)
         return session
+
+    def _set_recorder_clusters(self, clusters: RecorderClusters | None) -> None:
+        if clusters is not None and clusters != self.recorder_clusters:
+            _log.warning("%s: %s", self._owner.config.name, clusters.notice)
+        self.recorder_clusters = clusters
 
     def stop(self, name: str) -> None:
         """Stop and remove the named session. Raises `KeyError` if there is no such session."""

@@ -55,6 +55,7 @@ from helios_desktop.core.recordings.projection_writer import ProjectionWriter, c
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.poll_rate import PollRate
+from helios_desktop.core.sources.recorder_clusters import RecorderClusters
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import ComparingSession, Download, MemberSource
 from helios_desktop.core.system.time_zone import reload_time_zone
@@ -344,6 +345,11 @@ class Monitor:
     def is_relayed(self) -> bool:
         """Whether observations are relayed by another process, in which case `subscribe` has no effect."""
         return isinstance(self.feed, RelayedFeed)
+
+    @property
+    def recorder_clusters(self) -> RecorderClusters | None:
+        """The recorder's clusters, if this monitor uses the bare address of a recorder that has several."""
+        return self._sessions.recorder_clusters
 
     @property
     def topics(self) -> frozenset[Topic]:

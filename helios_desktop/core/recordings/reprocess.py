@@ -4,9 +4,10 @@ Starting partway through a recording run requires the preceding state, which is 
 replaying the earlier observations.
 """
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from itertools import pairwise
 from typing import Final
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
@@ -28,7 +29,9 @@ from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.journal.notes import PutNote
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.writer import Item, Writer
+from helios_desktop.core.model.event_filter import TimeWindow
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.recordings.handover import MAX_PAUSE_NS, before_shutdown, group_handovers, taken_over
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
 from helios_desktop.core.recordings.seek import ReplayStep, replay_steps, restore_checkpoint
 from helios_desktop.core.system.version import program_version
@@ -237,7 +240,7 @@ def write_run(writer: Writer, meta: Mapping[str, str], observations: Sequence[Ob
 def reprocess_slices(
     writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], on_progress: OnProgress
 ) -> None:
-    """Write the slices with regenerated events, and copy all gaps and notes.
+    """Write the slices with regenerated events, and copy the gaps and notes. Runs continue across handovers.
 
     Args:
         writer: The target file.
@@ -245,24 +248,48 @@ def reprocess_slices(
         slices: The slices of the source to write, in order.
         on_progress: Called with the number of items written since its last call. May raise to cancel.
     """
-    for time_slice in slices:
-        for part in split_at_holes(reader, time_slice):
-            _write(writer, reader, part, on_progress)
-    writer.write(reader.gaps())
+    groups = group_handovers([part for time_slice in slices for part in split_at_holes(reader, time_slice)])
+    for group in groups:
+        _write(writer, reader, group, on_progress)
+
+    # A gap at a handover is one recorder's downtime, which the other recorder has filled.
+    seams = [
+        TimeWindow(earlier.last_ns - MAX_PAUSE_NS, later.first_ns + 1)
+        for group in groups
+        for earlier, later in pairwise(group)
+    ]
+    writer.write([gap for gap in reader.gaps() if not any(seam.overlaps(gap.since_ns, gap.until_ns) for seam in seams)])
     writer.write([PutNote(note) for note in reader.notes()])
 
 
-def _write(writer: Writer, reader: JournalReader, part: TimeSlice, on_progress: OnProgress) -> None:
-    run = part.run
+def _write(writer: Writer, reader: JournalReader, parts: Sequence[TimeSlice], on_progress: OnProgress) -> None:
+    """Write slices that are connected by handovers as one run."""
+    first = parts[0]
+    last = parts[-1]
+    run = first.run
     projection = blank_projection(run.started_ns, run.first_event)
-    if part.starts_mid_run:
-        projection = slice_start(reader, part, on_progress).projection()
-    writer.begin_run(run.started_ns, projection.log.start, run.program, FOLD_VERSION, part.first_seq)
+    if first.starts_mid_run:
+        projection = slice_start(reader, first, on_progress).projection()
+
+    # The previous run may have grown, so the original numbers can be taken.
+    projection.log = EventLog(start=max(projection.log.start, writer.last_event + 1))
+    free_seq = writer.last_seq + (2 if first.starts_mid_run else 1)
+    writer.begin_run(run.started_ns, projection.log.start, run.program, FOLD_VERSION, max(first.first_seq, free_seq))
     run_writer = RunWriter(writer, projection, on_progress)
-    if part.starts_mid_run:
+    if first.starts_mid_run:
         run_writer.add_checkpoint()
-    run_writer.add(observation for _seq, observation in reader.observations(part.first_seq - 1, part.last_seq))
+
+    for part in parts:
+        observations: Iterator[Observation] = (
+            item for _seq, item in reader.observations(part.first_seq - 1, part.last_seq)
+        )
+        if part is not last:
+            observations = before_shutdown(observations, part.last_ns)
+        if part is not first:
+            observations = taken_over(observations, projection.state, slice_start(reader, part, on_progress).state)
+        run_writer.add(observations)
     run_writer.finish()
-    ended_ns = run.ended_ns if part.reaches_run_end else part.last_ns
+
+    ended_ns = last.run.ended_ns if last.reaches_run_end else last.last_ns
     if ended_ns is not None:
         writer.end_run(ended_ns)

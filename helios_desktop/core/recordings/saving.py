@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import replace
 from functools import partial
+from itertools import pairwise, starmap
 from pathlib import Path
 
 from msgspec.structs import replace as replace_fields
@@ -44,6 +45,7 @@ from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.event_filter import TimeWindow
 from helios_desktop.core.model.observation import Kind
+from helios_desktop.core.recordings.handover import is_handover
 from helios_desktop.core.recordings.reprocess import OnProgress, reprocess_slices, start_checkpoints
 from helios_protocol.timestamps import EpochNs
 
@@ -128,11 +130,23 @@ def concatenate(
         return _finish(new, now_ns, work)
 
 
-RunKey = tuple[int, str]
-"""A run's identity across files: its start time and application version."""
+def join_downloads(
+    sources: Sequence[Path], target: Path, now_ns: EpochNs, progress: Callable[[float], None] = lambda _done: None
+) -> Manifest:
+    """Like `concatenate`, but regenerate the events if the history switches between recorders.
+
+    The sources must be in a temporary folder, which also receives an intermediate file.
+    """
+    joined = sources[0].with_suffix(".joined")
+    concatenate(sources, joined, now_ns, progress)
+    with opened(joined) as reader:
+        has_handover = any(starmap(is_handover, pairwise(all_slices(reader))))
+    if has_handover:
+        return rebuild(joined, target, now_ns, progress)
+    return save(joined, target, now_ns)
 
 
-def insert(source: Path, journal: Path, gap_since_ns: EpochNs, newer: RunKey | None) -> RunKey | None:
+def insert(source: Path, journal: Path, gap_since_ns: EpochNs, newer: TimeSlice | None) -> TimeSlice | None:
     """Backfill the end of a journal gap with part of a gateway's recording. Pass the parts newest first.
 
     Args:
@@ -142,7 +156,7 @@ def insert(source: Path, journal: Path, gap_since_ns: EpochNs, newer: RunKey | N
         newer: The result of the previous call for this gap, or None for the first call.
 
     Returns:
-        The oldest recording run inserted so far, to pass as `newer` with the next part, or None if there is none.
+        The oldest slice inserted so far, to pass as `newer` with the next part, or None if there is none.
 
     Raises:
         RecordingError: `source` cannot be read, or cannot be inserted into the journal.
@@ -152,11 +166,11 @@ def insert(source: Path, journal: Path, gap_since_ns: EpochNs, newer: RunKey | N
     with opened(source) as reader, closing(open_journal(journal)) as connection:
         for time_slice in reversed(all_slices(reader)):
             part = copy_part_of(reader, time_slice, lambda _count: None)
-            key = _run_key(time_slice)
-            join = partial(_join, reader, part) if newer in {None, key} else None
+            is_continued = newer is None or _run_key(newer) == _run_key(time_slice) or is_handover(time_slice, newer)
+            join = partial(_join, reader, part) if is_continued else None
             if not insert_part(reader, connection, part, gap_since_ns, join):
                 raise RecordingError(f"Cannot add older data to {journal}: it is too large or had a wrong clock.")
-            newer = key
+            newer = time_slice
     return newer
 
 
@@ -205,7 +219,8 @@ def all_slices(reader: JournalReader) -> list[TimeSlice]:
         return time_slices(reader, TimeWindow())
 
 
-def _run_key(time_slice: TimeSlice) -> RunKey:
+def _run_key(time_slice: TimeSlice) -> tuple[int, str]:
+    """Return a run's identity across files: its start time and application version."""
     return time_slice.run.started_ns, time_slice.run.program
 
 

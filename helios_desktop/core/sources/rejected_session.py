@@ -1,13 +1,10 @@
 """Placeholder session for an address that is unsupported or not approved to receive the credentials."""
 
 import asyncio
-import logging
 
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Phase, connection_observation
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.source import SessionOptions
-
-_log = logging.getLogger(__name__)
 
 
 class RejectedSession:
@@ -35,7 +32,6 @@ class RejectedSession:
     def reconnect_now(self) -> None:
         """Log and report the rejection instead of connecting. Do nothing if the session is stopped."""
         if not self._is_stopped.is_set():
-            _log.warning("%s: %s", self._options.name, self._failure.message())
             self._announce(Phase.REJECTED, self._failure)
 
     def skip_backoff(self) -> None:

@@ -25,6 +25,7 @@ from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.proxies import FindProxy
 from helios_desktop.core.sources.poll_rate import PollRate
 from helios_desktop.core.sources.reader import Reader
+from helios_desktop.core.sources.recorder_clusters import RecorderClusters
 from helios_protocol.messages import Body
 from helios_protocol.timestamps import EpochNs
 from helios_protocol.topics import ALL_TOPICS, Topic
@@ -74,6 +75,7 @@ class SessionOptions:
             probe if it returns False.
         relay_protocols: WebSocket subprotocols of gateways that relay their own observations.
         on_relayed: Called with each message received over one of the `relay_protocols`.
+        on_clusters: Called after connecting, with the clusters behind a recorder's ambiguous address, or with None.
     """
 
     name: str
@@ -92,6 +94,7 @@ class SessionOptions:
     may_try: Callable[[], bool] = lambda: True
     relay_protocols: tuple[str, ...] = ()
     on_relayed: Callable[[str], None] = lambda _text: None
+    on_clusters: Callable[[RecorderClusters | None], None] = lambda _clusters: None
 
 
 class SourceSession(Protocol):
@@ -255,7 +258,7 @@ class GatewaySource(Source):
     """
 
     open_session: Callable[[Endpoint, SessionOptions], GatewaySession]
-    open_download: Callable[[Endpoint], AbstractAsyncContextManager[Download]]
+    open_download: Callable[[Endpoint, Callable[[str], None]], AbstractAsyncContextManager[Download]]
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -571,10 +571,6 @@ class EtcdSession:
         self._phase = phase
         self._cause = failure.cause
 
-        level = logging.WARNING if phase in {Phase.BACKOFF, Phase.REJECTED} else logging.INFO
-        outcome = "failed, retrying" if phase is Phase.BACKOFF else phase
-        _log.log(level, "%s: connection %s (cause: %s) %s", self._name, outcome, failure.cause, failure.detail)
-
         change = ConnectionChange(
             phase,
             failure.cause,

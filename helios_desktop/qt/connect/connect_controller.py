@@ -17,12 +17,20 @@ from helios_desktop.core.monitor.fleet import OpenCluster, find_saved
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import Address, AddressError
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.failures import detail_of
 from helios_desktop.core.sources.net.scope import destinations_of
+from helios_desktop.core.sources.recorder_clusters import RecorderClusters
 from helios_desktop.qt.app_interface import AppInterface
 from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_connection, needs_data_hashes
 from helios_desktop.qt.connect.approval import YES, send_secret_box
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
-from helios_desktop.qt.connect.config_builder import FieldError, cluster_in_use, make_config, unsaved_cluster
+from helios_desktop.qt.connect.config_builder import (
+    FieldError,
+    cluster_in_use,
+    make_config,
+    unsaved_cluster,
+    valid_addresses,
+)
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog, ConnectResult
 from helios_desktop.qt.connect.password_dialog import PasswordPrompter
 from helios_desktop.qt.connect.stored_credentials import StoredCredentials
@@ -158,6 +166,13 @@ class ConnectController:
         Errors are shown to the user. The call is ignored while the controller is busy.
         """
         self._start(partial(self._open_each, saved_clusters))
+
+    def open_at_recorder(self, names: Sequence[str]) -> None:
+        """Open other clusters of the current recorder with the same login. They are saved if the current one is."""
+        cluster = self._navigator.cluster
+        monitor = self._navigator.live
+        if cluster is not None and monitor is not None and monitor.recorder_clusters is not None:
+            self._start(partial(self._open_at_recorder, cluster.config, monitor.recorder_clusters, names))
 
     def log_in_now(self, config: ClusterConfig) -> None:
         """Prompt for credentials for `config` in the Connect dialog, then connect. Does not block.
@@ -338,6 +353,43 @@ class ConnectController:
         self._host.secrets.allow_prompt()
         for saved_cluster in saved_clusters:
             await self._open(saved_cluster)
+
+    async def _open_at_recorder(self, config: ClusterConfig, recorder: RecorderClusters, names: Sequence[str]) -> None:
+        saved_root = self._saved_cluster_by_id(config.saved_id)
+        for name in names:
+            address = recorder.address_of(name)
+            # The recorder supplies each cluster's name and label.
+            sibling = dataclasses.replace(
+                config,
+                name=address.name,
+                addresses=(address,),
+                environment="",
+                colour="",
+                saved_id="",
+                former_addresses=(),
+                begins_history=False,
+            )
+            if saved_root is not None:
+                saved = await self._save_copy(saved_root, detail_of(name), address)
+                sibling = dataclasses.replace(sibling, name=saved.name, saved_id=saved.id)
+            await self._host.connect(sibling)
+
+    async def _save_copy(self, original: SavedCluster, name: str, address: Address) -> SavedCluster:
+        """Save `address` with the settings and stored secrets of `original`, unless it is saved already."""
+        saved_clusters = self._host.saved_clusters
+        for other in saved_clusters.list():
+            if [known.place for known in valid_addresses(other)] == [address.place]:
+                return other
+            if other.name.casefold() == name.casefold():
+                name = address.name
+
+        copy = replace(
+            original, id=saved_clusters.new_id(name), name=name, addresses=(str(address),), environment="", colour=""
+        )
+        saved_clusters.save(copy)
+        if (credentials := await self._store.load(original)) is not None:
+            await self._store.save(copy, credentials)
+        return copy
 
     async def _ask_and_connect(
         self, known: SavedCluster | None, reason: str = "", *, begins_history: bool = False

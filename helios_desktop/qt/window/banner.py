@@ -1,7 +1,7 @@
 """Banner at the bottom of the main window for errors, connection problems, suggestions and confirmations."""
 
 import html
-from collections.abc import Iterable
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
@@ -20,6 +20,8 @@ from helios_desktop.core.model.text_utils import as_sentence, names_text
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.failures import detail_of
+from helios_desktop.qt.clusters.recorder_offer import RecorderOffer
 from helios_desktop.qt.connect.config_builder import missing_gateways
 from helios_desktop.qt.style.dimensions import MARGIN
 from helios_desktop.qt.style.icons import ICON_PX, LEVEL_SYMBOLS, line_icon
@@ -81,6 +83,7 @@ class Banner(QFrame):
         self._dismissed_guesses: set[tuple[str, str]] = set()
         self._dismissed_identity_warnings: list[Event] = []
         self._logged_out: list[OpenCluster] = []
+        self._opened: Sequence[OpenCluster] = ()
 
         self._symbol = QLabel()
         self.label = QLabel()
@@ -89,6 +92,7 @@ class Banner(QFrame):
         self.log_in = ToolButton("Log in", kind="filled")
         self.edit = ToolButton("Edit connection…", kind="filled")
         self.go_to = ToolButton("Show", kind="filled")
+        self.open_clusters = RecorderOffer()
         self.addresses = GatewayField()
         self.add = ToolButton("Add", kind="filled")
         self.drop = ToolButton("Remove address", kind="filled")
@@ -100,6 +104,7 @@ class Banner(QFrame):
             self.reconnect,
             self.log_in,
             self.go_to,
+            self.open_clusters,
             self.add,
             self.drop,
             self.save_as_new,
@@ -131,7 +136,7 @@ class Banner(QFrame):
         if self._error == message:
             self.show_error("")
 
-    def show_other_clusters(self, clusters: Iterable[OpenCluster]) -> None:
+    def show_other_clusters(self, clusters: Sequence[OpenCluster]) -> None:
         """Warn if a background cluster requires a login.
 
         Args:
@@ -140,7 +145,8 @@ class Banner(QFrame):
         logged_out = [
             other for other in clusters if other is not self._view.navigator.cluster and _is_logged_out(other)
         ]
-        if logged_out != self._logged_out:
+        if logged_out != self._logged_out or clusters != self._opened:
+            self._opened = clusters
             self._logged_out = logged_out
             self.refresh()
 
@@ -266,7 +272,18 @@ class Banner(QFrame):
 
     def _show_offer(self, monitor: Monitor) -> bool:
         """Suggest a change to the cluster's configuration, such as adding a gateway. Return True if one is shown."""
-        return self._warn_of_other_cluster(monitor) or self._ask_for_gateways(monitor) or self._offer_to_drop(monitor)
+        offers = self._warn_of_other_cluster, self._offer_recorder_clusters, self._ask_for_gateways, self._offer_to_drop
+        return any(offer(monitor) for offer in offers)
+
+    def _offer_recorder_clusters(self, monitor: Monitor) -> bool:
+        recorder = monitor.recorder_clusters
+        self.open_clusters.follow(recorder, self._opened)
+        if recorder is None or not self.open_clusters.names:
+            return False
+        cause = f"This address shows only {detail_of(recorder.names[0])}."
+        step = f"The recorder has other clusters: {detail_of(', '.join(self.open_clusters.names))}."
+        self._show(Health.UNKNOWN, cause, step, self.open_clusters, self.dismiss)
+        return True
 
     def _warn_of_other_cluster(self, monitor: Monitor) -> bool:
         """Warn if the configured addresses seem to point to a different cluster than before.
@@ -354,7 +371,9 @@ class Banner(QFrame):
             if button is not self.copy:
                 button.setVisible(button in buttons)
         self.addresses.setVisible(self.add in buttons)
-        is_offer = any(button in buttons for button in (self.add, self.drop, self.go_to, self.save_as_new))
+        is_offer = any(
+            button in buttons for button in (self.add, self.drop, self.go_to, self.open_clusters, self.save_as_new)
+        )
         self.copy.setHidden(is_offer or level is Health.HEALTHY)
         self._update_layout()
         self.show()
@@ -377,6 +396,8 @@ class Banner(QFrame):
 
         if not self.add.isHidden():
             self._dismissed_guesses.update(self._guesses.items())
+        if not self.open_clusters.isHidden():
+            self.open_clusters.dismiss()
         if not self.drop.isHidden():
             self._dismissed_gateways.add(self._offered_gateway)
         monitor = self._view.live

@@ -11,7 +11,7 @@ from helios_gateway.admission.limits import Limits
 from helios_gateway.simulation.engine.simulation import MAX_NODES
 from helios_system.setting_info import setting_info
 
-LogLevel = Literal["debug", "info", "warning", "error"]
+LogLevel = Literal["debug", "info", "notice", "warning", "error"]
 LogFormat = Literal["text", "json"]
 KeyPath = tuple[str, ...]
 """A setting's `(section, key)` path."""
@@ -135,9 +135,10 @@ class TlsSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True)
 class LogSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The [log] section."""
 
-    level: Annotated[LogLevel, setting_info("Level", "“info” logs one line per request.", is_reloadable=True)] = (
-        "warning"
-    )
+    level: Annotated[
+        LogLevel,
+        setting_info("Level", "“notice” logs state changes; “info” adds one line per request.", is_reloadable=True),
+    ] = "notice"
     format: Annotated[LogFormat, setting_info("Format", "“json” writes one object per line.", is_reloadable=True)] = (
         "text"
     )

@@ -58,6 +58,7 @@ from helios_gateway.backend import (
     NodeStarted,
     NodeStopped,
     Notice,
+    RecordingResult,
     StateInvalidated,
     Stream,
     StreamMessage,
@@ -158,7 +159,7 @@ class ObservedCluster:
 
     def __init__(self, config: ClusterConfig, settings: SettingsFile) -> None:
         config = dataclasses.replace(config, keeps_recent_only=True)
-        self.description = f"watching {config.name} at {', '.join(map(str, config.addresses))}"
+        self.description = f"monitoring {config.name} at {', '.join(map(str, config.addresses))}"
         self._config = config
         self._overview = Overview(config.name, config.environment)
         self._observations = _ObservationStream(self.checkpoint)
@@ -429,7 +430,7 @@ class ObservedCluster:
             lines.append(SLOWED)
         return {**overview, "problems": "\n".join(lines)}
 
-    async def write_recording(self, target: Path, since_ns: EpochNs, until_ns: EpochNs) -> bool:
+    async def write_recording(self, target: Path, since_ns: EpochNs, until_ns: EpochNs) -> RecordingResult:
         """Write a time range of the recording to a new file.
 
         Args:
@@ -437,15 +438,12 @@ class ObservedCluster:
             since_ns: The start of the range.
             until_ns: The end of the range, exclusive.
 
-        Returns:
-            False if nothing was recorded in the range.
-
         Raises:
             OSError: The recording cannot be read, or the file cannot be written.
         """
         monitor = self._monitor
         if monitor is None or monitor.recording_path is None:
-            return False
+            return RecordingResult(has_data=False)
 
         journal = monitor.recording_path  # the monitor can close its journal during the flush
         created_ns = time.time_ns()
@@ -453,10 +451,10 @@ class ObservedCluster:
             await monitor.flush_recording()
             await in_thread(partial(save, journal, target, created_ns, since_ns=since_ns, until_ns=until_ns))
         except NothingRecordedError:
-            return False
+            return RecordingResult(has_data=False)
         except RecordingError as error:
             raise OSError(str(error)) from None
-        return True
+        return RecordingResult(has_data=True)
 
     def _observer(self, node: str) -> ObserverState | None:
         if self._monitor is None:

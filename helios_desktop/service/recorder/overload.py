@@ -42,11 +42,10 @@ to `_MAX_HOLD_S`.
 """
 _ADVICE: Final = "Give it a core of its own, or divide the clusters among more recorders."
 SLOWED: Final = (
-    f"The recorder is overloaded, so it polls stable etcd clusters less often, down to every {MAX_SLOWDOWN} s, "
-    f"and detects faults later. {_ADVICE}"
+    f"The recorder is overloaded, so it detects faults later, and may poll only every {MAX_SLOWDOWN} s. {_ADVICE}"
 )
-OVERLOADED: Final = f"The recorder cannot keep up even with fewer polls, so it can miss faults. {_ADVICE}"
-CAUGHT_UP: Final = "The recorder has caught up, and polls at its usual pace."
+OVERLOADED: Final = f"The recorder cannot keep up, so it can miss faults. {_ADVICE}"
+CAUGHT_UP: Final = "The recorder has caught up."
 
 _log = logging.getLogger(__name__)
 

@@ -13,8 +13,9 @@ import msgspec
 from msgspec import Struct
 
 from helios_gateway.http.health import HEALTH_PATH, METRICS_PATH, READY_PATH
-from helios_gateway.http.rest import CLUSTERS_PATH, FAULTS_PATH, LOGOUT_PATHS, REVOKE_PATH, RevokeRequest
+from helios_gateway.http.rest import FAULTS_PATH, LOGOUT_PATHS, REVOKE_PATH, RevokeRequest
 from helios_protocol.endpoints import (
+    CLUSTERS_PATH,
     LOGIN_PATHS,
     RECORDING_PATH,
     REFRESH_PATH,

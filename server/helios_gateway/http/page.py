@@ -9,7 +9,7 @@ from aiohttp.typedefs import Handler
 
 from helios_gateway.admission import http_protocol
 from helios_gateway.admission.access import AccessPolicy
-from helios_gateway.http.rest import CLUSTERS_PATH
+from helios_protocol.endpoints import CLUSTERS_PATH
 
 PAGE_FILES: Final = {
     "/": ("page/index.html", "text/html"),
@@ -29,11 +29,15 @@ _HEADERS: Final = {
 }
 
 
-def add_page_routes(router: web.UrlDispatcher, access: AccessPolicy, paths: Mapping[str, str]) -> None:
-    """Add routes for the public web page and for the cluster list, which requires monitoring access.
+def add_page_routes(router: web.UrlDispatcher) -> None:
+    """Add the routes of the public web page."""
+    resources = files("helios_gateway")
+    for path, (name, content_type) in PAGE_FILES.items():
+        router.add_get(path, _file_handler(resources.joinpath(name).read_bytes(), content_type))
 
-    `paths` maps cluster names to path prefixes. The name "" is listed as "Demo".
-    """
+
+def add_cluster_list(router: web.UrlDispatcher, access: AccessPolicy, paths: Mapping[str, str], prefix: str) -> None:
+    """Add the route under `prefix` that lists `paths`, the clusters' URL prefixes. It requires monitoring access."""
     clusters = [{"name": name or "Demo", "path": path} for name, path in paths.items()]
 
     async def list_clusters(request: web.Request) -> web.StreamResponse:
@@ -41,10 +45,7 @@ def add_page_routes(router: web.UrlDispatcher, access: AccessPolicy, paths: Mapp
         http_protocol.require_method(request, "GET")
         return http_protocol.json({"clusters": clusters})
 
-    resources = files("helios_gateway")
-    for path, (name, content_type) in PAGE_FILES.items():
-        router.add_get(path, _file_handler(resources.joinpath(name).read_bytes(), content_type))
-    router.add_route("*", CLUSTERS_PATH, list_clusters)
+    router.add_route("*", prefix + CLUSTERS_PATH, list_clusters)
 
 
 def _file_handler(body: bytes, content_type: str) -> Handler:

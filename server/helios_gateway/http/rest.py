@@ -22,6 +22,7 @@ from helios_gateway.http.recording_queue import QueueFullError, RecordingQueue
 from helios_protocol.endpoints import (
     LOGIN_PATHS,
     MAX_RECORDING_NS,
+    PARTIAL_HEADER,
     RECORDING_PATH,
     REFRESH_PATH,
     LoginRequest,
@@ -35,7 +36,6 @@ from helios_protocol.messages import Malformed
 LOGOUT_PATHS: Final = ("/api/v1/auth/logout", "/api/auth/logout")
 REVOKE_PATH: Final = "/api/admin/revoke"
 FAULTS_PATH: Final = "/api/demo/faults"
-CLUSTERS_PATH: Final = "/api/clusters"
 _MAX_CHUNKS: Final = 256
 """Maximum number of chunks in a request body.
 
@@ -76,14 +76,14 @@ class LoginRoutes:
         self._login_throttle = client_limits.login_throttle
         self._body_s = client_limits.limits.body_s
 
-    def add_to(self, router: web.UrlDispatcher) -> None:
-        """Register the routes. Login and logout are served at both the documented path and the Go gateway's path."""
+    def add_to(self, router: web.UrlDispatcher, prefix: str = "") -> None:
+        """Register the routes under `prefix`. Login and logout have both the documented path and the Go gateway's."""
         for path in LOGIN_PATHS:
-            router.add_post(path, self._log_in)
-        router.add_post(REFRESH_PATH, self._refresh)
+            router.add_post(prefix + path, self._log_in)
+        router.add_post(prefix + REFRESH_PATH, self._refresh)
         for path in LOGOUT_PATHS:
-            router.add_post(path, self._log_out)
-        router.add_route("*", REVOKE_PATH, self._revoke)
+            router.add_post(prefix + path, self._log_out)
+        router.add_route("*", prefix + REVOKE_PATH, self._revoke)
 
     async def _log_in(self, request: web.Request) -> web.StreamResponse:
         credentials = await self._read(request, LoginRequest)
@@ -193,24 +193,28 @@ def add_recording_route(
                 async with turn, asyncio.timeout(_CREATE_S):
                     target = Path(stack.enter_context(TemporaryDirectory(prefix="helios-gateway-")), "part.helios")
                     write = cluster.extensions.write_recording
-                    is_awaited = request.transport is not None
-                    has_data = write is not None and is_awaited and await write(target, since_ns, until_ns)
+                    if write is None or request.transport is None:
+                        return web.Response(status=204)
+                    result = await write(target, since_ns, until_ns)
             except QueueFullError as error:
                 return http_protocol.retry_later(503, str(error), 2.0)
             except OSError as error:
                 _log.error("a part of the recording cannot be sent: %s", str(error) or "reading it timed out")
                 return http_protocol.text(500, "The recording cannot be read")
-            return await _send_file(request, target) if has_data else web.Response(status=204)
+            headers = {PARTIAL_HEADER: "true"} if result.is_partial else {}
+            if not result.has_data:
+                return web.Response(status=204, headers=headers)
+            return await _send_file(request, target, headers)
 
     router.add_route("*", RECORDING_PATH, send)
 
 
-async def _send_file(request: web.Request, path: Path) -> web.StreamResponse:
+async def _send_file(request: web.Request, path: Path, headers: dict[str, str]) -> web.StreamResponse:
     """Stream a recording file as the response body.
 
     A client that reads too slowly is disconnected. The file is safe to delete once this function returns.
     """
-    response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: "application/vnd.sqlite3"})
+    response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: "application/vnd.sqlite3", **headers})
     with path.open("rb") as file, suppress(ConnectionError):
         response.content_length = os.fstat(file.fileno()).st_size
         await response.prepare(request)

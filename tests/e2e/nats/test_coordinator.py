@@ -103,7 +103,7 @@ async def recorders(server: NatsServer, tmp_path: Path, monkeypatch: pytest.Monk
 
 async def first_recorded_ns(cluster: SharedCluster, target: Path) -> int:
     """Fetch the last ten minutes of history and return the time of the first observation."""
-    assert await cluster.write_recording(target, time.time_ns() - 600 * 10**9, time.time_ns())
+    assert (await cluster.write_recording(target, time.time_ns() - 600 * 10**9, time.time_ns())).has_data
     with JournalReader(target) as reader:
         times = [observation.received_ns for _seq, observation in reader.observations()]
     assert all(earlier <= later for earlier, later in pairwise(times))

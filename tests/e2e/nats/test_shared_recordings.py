@@ -22,7 +22,7 @@ from helios_desktop.core.recordings.saving import save
 from helios_desktop.service.recorder.nats import recordings
 from helios_desktop.service.recorder.nats.client import NatsConnection
 from helios_desktop.service.recorder.nats.connection_config import NatsConfig
-from helios_desktop.service.recorder.nats.recordings import BUCKET, HOUR_NS, SharedRecordings, _name_of
+from helios_desktop.service.recorder.nats.recordings import BUCKET, HOUR_NS, SharedRecordings, Upload, _name_of
 from helios_protocol.timestamps import NS
 from helios_system.tasks import in_background
 from tests.support.nats.processes import NatsServer
@@ -60,7 +60,9 @@ async def record(path: Path, *seconds: int, responses: Container[int] = ()) -> P
 async def found(nats: NatsConnection, journal: Path) -> list[int]:
     """Fetch seconds -10 to 100 as the recorder that owns `journal`, and return the observation times in seconds."""
     target = journal.with_suffix(".helios")
-    if not await SharedRecordings(nats).find(ORDERS, journal, BEGIN_NS - 10 * NS, BEGIN_NS + 100 * NS, target):
+    result = await SharedRecordings(nats).find(ORDERS, journal, BEGIN_NS - 10 * NS, BEGIN_NS + 100 * NS, target)
+    assert result.is_partial is not nats.client.is_connected
+    if not result.has_data:
         return []
     with JournalReader(target) as reader:
         return [(observation.received_ns - BEGIN_NS) // NS for _seq, observation in reader.observations()]
@@ -69,9 +71,9 @@ async def found(nats: NatsConnection, journal: Path) -> list[int]:
 async def test_parts_of_several_recorders_are_joined_without_overlap(tmp_path: Path, nats: NatsConnection) -> None:
     frozen = await record(tmp_path / "a.journal", *range(-20, 20), *range(40, 70))
     other = await record(tmp_path / "b.journal", *range(10, 50))
-    for was_stored in (False, True):
+    for outcome in (Upload.SENT, Upload.NOT_NEEDED):
         for journal, hour in ((frozen, HOUR - 1), (frozen, HOUR), (other, HOUR)):
-            assert await SharedRecordings(nats).store(ORDERS, journal, hour) is was_stored
+            assert await SharedRecordings(nats).store(ORDERS, journal, hour) is outcome
     assert await found(nats, tmp_path / "none.journal") == list(range(-10, 70))
     successor = await record(tmp_path / "c.journal", *range(60, 120))
     assert await found(nats, successor) == list(range(-10, 100))
@@ -127,12 +129,12 @@ async def test_hour_that_is_replaced_while_it_is_read_is_not_lost(
 async def test_watcher_without_data_does_not_displace_the_other(
     tmp_path: Path, nats: NatsConnection, order: str
 ) -> None:
-    await record(tmp_path / "a.journal", *range(100), responses=range(30))
+    await record(tmp_path / "a.journal", *range(100), responses=range(34))
     await record(tmp_path / "b.journal", *range(100), responses=range(100))
     for name in order:
         await SharedRecordings(nats).store(ORDERS, tmp_path / f"{name}.journal", HOUR)
     for name in order:
-        assert await SharedRecordings(nats).store(ORDERS, tmp_path / f"{name}.journal", HOUR)
+        assert await SharedRecordings(nats).store(ORDERS, tmp_path / f"{name}.journal", HOUR) is Upload.NOT_NEEDED
     assert await found(nats, tmp_path / "a.journal") == list(range(100))
     with JournalReader(tmp_path / "a.helios") as reader:
         assert {observation.kind for _seq, observation in reader.observations()} == {Kind.REST}

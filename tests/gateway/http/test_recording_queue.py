@@ -10,7 +10,7 @@ import aiohttp
 import pytest
 
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
-from helios_gateway.backend import BackendExtensions
+from helios_gateway.backend import BackendExtensions, RecordingResult
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.http import recording_queue, rest
 from helios_gateway.http.recording_queue import MAX_PER_LOGIN, QueueFullError, RecordingQueue
@@ -27,13 +27,13 @@ class ThreeParts(SimulatedCluster):
 
     files: list[Path]
 
-    async def write_recording(self, target: Path, since_ns: int, _until_ns: int) -> bool:
+    async def write_recording(self, target: Path, since_ns: int, _until_ns: int) -> RecordingResult:
         """Write a file of zeros, or hang."""
         self.files.append(target)
         await asyncio.sleep(3600 if since_ns == HANGS else 0.01)
         with target.open("wb") as file:
             file.truncate(256 << 20 if since_ns == HUGE else 10)
-        return True
+        return RecordingResult(has_data=True)
 
 
 class Fetcher:

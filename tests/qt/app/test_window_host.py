@@ -11,6 +11,8 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.credential_store import CredentialStore
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.config.secrets import WAITING
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.example import write_example
@@ -21,10 +23,12 @@ from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.clusters.start_page_rows import recent_recordings
+from helios_desktop.qt.connect.config_builder import make_config
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from tests.support.qt.steps import wait_for_selection
-from tests.support.qt.user import choose_action, click, press
+from tests.support.qt.user import choose_action, choose_in, click, press
+from tests.support.recorder import running_recorder
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
@@ -188,3 +192,35 @@ async def test_escape_cancels_loading_file(host: WindowHost, tmp_path: Path) -> 
     host.window.view.navigator.go_back()
     await opening
     assert host.window.view.source is None
+
+
+@pytest.mark.parametrize("is_saved", [False, True])
+async def test_one_login_opens_recorder_clusters(
+    host: WindowHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_saved: bool
+) -> None:
+    banner = host.window.panels.banner
+    names = ["orders", "billing", "search"]
+    login = Credentials("admin", "admin123")
+    store = CredentialStore(host.saved_clusters, host.secrets)
+    async with running_recorder(tmp_path / "recorder", monkeypatch, *names) as recorder:
+        saved = SavedCluster(
+            id="old" if is_saved else "", name="orders", addresses=(recorder.ports[""].url,), username="admin"
+        )
+        if is_saved:
+            host.saved_clusters.save(saved)
+            await store.save(saved, login)
+        await host.connect(make_config(saved, login))
+        await until(lambda: "other clusters: billing, search." in banner.text)
+
+        menu = banner.open_clusters.menu()
+        menu.popup(banner.pos())
+        choose_in(menu, "All")
+        await until(
+            lambda: (
+                [each.shown_config.name for each in host.opened if each.monitor and each.monitor.is_relayed] == names
+            )
+        )
+
+        assert [await store.load(each) for each in host.saved_clusters.list()] == ([login] * 3 if is_saved else [])
+        host.window.view.navigator.show(host.opened[0])
+        await until(banner.isHidden)

@@ -6,6 +6,7 @@ The Helios protocol is described in `docs/reference/protocol.md`. Citations of "
 Networking modules are imported lazily, because aiohttp takes 0.2 s to import and would delay the GUI's first paint.
 """
 
+from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager
 from typing import Final
 
@@ -34,10 +35,10 @@ def _open_session(endpoint: Endpoint, options: SessionOptions) -> GatewaySession
     return HeliosSession(endpoint, options)
 
 
-def _open_download(endpoint: Endpoint) -> AbstractAsyncContextManager[Download]:
+def _open_download(endpoint: Endpoint, warn: Callable[[str], None]) -> AbstractAsyncContextManager[Download]:
     from helios_desktop.core.sources.helios.client import open_download  # noqa: PLC0415 - see above
 
-    return open_download(endpoint)
+    return open_download(endpoint, warn)
 
 
 HELIOS: Final = GatewaySource(

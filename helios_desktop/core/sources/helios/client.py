@@ -6,10 +6,11 @@ from contextlib import aclosing, asynccontextmanager
 from dataclasses import dataclass, replace
 from http import HTTPStatus
 from pathlib import Path
-from typing import Any, Final
+from typing import Annotated, Any, Final
 
 import aiohttp
 from aiohttp import hdrs
+from msgspec import Meta, Struct
 
 from helios_desktop.core.model.formatting import age_text, size_text
 from helios_desktop.core.model.observation import Cause, Diagnosis
@@ -19,10 +20,17 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, Failure, detail_of, status_text
 from helios_desktop.core.sources.net.http import HttpClient, parse_retry_after, read_body, read_whole_body
 from helios_desktop.core.sources.net.proxy_detection import is_web_page
+from helios_desktop.core.sources.recorder_clusters import RecorderClusters
 from helios_desktop.core.sources.source import Download
 from helios_protocol.endpoints import (
+    CLUSTER_PREFIX,
+    CLUSTERS_PATH,
+    PARTIAL_HEADER,
+    RECORDER_HEADER,
     RECORDING_PATH,
     REFRESH_PATH,
+    SOCKET_PATH,
+    ClusterMatch,
     LoginRequest,
     LoginResponse,
     RefreshRequest,
@@ -83,6 +91,14 @@ class RestResponse:
     failure: Failure | None = None
 
 
+class _ListedCluster(Struct):
+    name: Annotated[str, Meta(min_length=1, max_length=256)]
+
+
+class _ClusterList(Struct):
+    clusters: Annotated[list[_ListedCluster], Meta(min_length=1)]
+
+
 class _CountingProtocol(asyncio.Protocol):
     """Wrapper around aiohttp's protocol that reports the number of bytes received."""
 
@@ -129,6 +145,12 @@ class GatewayClient:
     ) -> None:
         """Prepare a client without connecting."""
         self.has_sent_upgrade = False
+        self.recorder_clusters: RecorderClusters | None = None
+        """The recorder's clusters, if this client uses the bare address of a recorder that has several."""
+        self.has_partial_download = False
+        """Whether a recorder has reported that a download may lack data."""
+        self._allows_recorder = endpoint.allows_recorder
+        self._needs_cluster_name = endpoint.needs_cluster_name
         self._address = endpoint.address
         self._credentials = endpoint.credentials
         self._node = node
@@ -266,6 +288,8 @@ class GatewayClient:
         async with self._http.request(
             hdrs.METH_GET, RECORDING_PATH, DOWNLOAD_TIMEOUT_S, params=query, headers=headers
         ) as response:
+            if PARTIAL_HEADER in response.headers:
+                self.has_partial_download = True
             if response.status == HTTPStatus.NO_CONTENT:
                 return
             async for chunk in response.content.iter_chunked(_CHUNK_BYTES):
@@ -336,6 +360,14 @@ class GatewayClient:
         if response.status == HTTPStatus.SWITCHING_PROTOCOLS and transport and self._on_bytes:
             transport.set_protocol(_CountingProtocol(transport.get_protocol(), self._on_bytes))
 
+        is_cluster_data = request.url.path.endswith((SOCKET_PATH, RECORDING_PATH))
+        if is_cluster_data and RECORDER_HEADER in response.headers and response.status in {101, 200, 204, 404}:
+            try:
+                await self._check_recorder_address(response.headers[RECORDER_HEADER], request)
+            except BaseException:
+                response.close()
+                raise
+
         # Login responses are validated by their body instead.
         is_page = request.method == hdrs.METH_GET and is_web_page(response.headers, "")
         if response.status in {101, 204} or (response.status == 200 and not is_page):
@@ -343,6 +375,35 @@ class GatewayClient:
         async with response:
             body = (await read_body(response, _MAX_BODY_BYTES)).decode("utf-8", "replace")
         raise CallError(self._failure_of(response, body))
+
+    async def _check_recorder_address(self, match: str, request: aiohttp.ClientRequest) -> None:
+        """Raise `CallError` unless the address selects one of the recorder's clusters. `match` is a `ClusterMatch`."""
+        if not self._allows_recorder:
+            raise CallError(Failure(Cause.RECORDER_ADDRESS, diagnosis=Diagnosis.RECORDER_IN_LIST))
+
+        clusters = None
+        if match == ClusterMatch.NONE:
+            root = replace(self._address, path=self._address.path.rpartition(f"{CLUSTER_PREFIX}/")[0])
+            clusters = RecorderClusters(root, await self._cluster_names(request))
+            raise CallError(Failure(Cause.RECORDER_ADDRESS, clusters.listing, diagnosis=Diagnosis.UNKNOWN_CLUSTER))
+        if match == ClusterMatch.FIRST:
+            clusters = RecorderClusters(self._address, await self._cluster_names(request))
+            if self._needs_cluster_name:
+                raise CallError(Failure(Cause.RECORDER_ADDRESS, clusters.listing))
+
+        self.recorder_clusters = clusters
+        self._needs_cluster_name = False  # a running command must survive the addition of a second cluster
+
+    async def _cluster_names(self, request: aiohttp.ClientRequest) -> tuple[str, ...]:
+        """Return the names of a recorder's clusters, using the token of `request`."""
+        token = request.headers.get(hdrs.AUTHORIZATION, "").removeprefix("Bearer ")
+        async with self._http.request(
+            hdrs.METH_GET, CLUSTERS_PATH, READ_TIMEOUT_S, has_secret=bool(token), headers=_authorization(token)
+        ) as response:
+            listed = decode_as(_ClusterList, await read_whole_body(response, MAX_MESSAGE_BYTES))
+        if isinstance(listed, Malformed):
+            raise CallError(Failure(Cause.NOT_HELIOS, f"{CLUSTERS_PATH}: not a list of clusters"))
+        return tuple(cluster.name for cluster in listed.clusters)
 
     def _failure_of(self, response: aiohttp.ClientResponse, body: str) -> Failure:
         """Convert an unexpected response to a `Failure`, including the page title for HTML responses."""
@@ -386,8 +447,10 @@ class GatewayClient:
 
 
 @asynccontextmanager
-async def open_download(endpoint: Endpoint) -> AsyncIterator[Download]:
+async def open_download(endpoint: Endpoint, warn: Callable[[str], None]) -> AsyncIterator[Download]:
     """Log in to a gateway and yield a function that downloads parts of its recording.
+
+    On exit, `warn` receives any user-facing warnings about the downloads.
 
     Yields:
         `download(since_ns, until_ns, path)`, which writes a time range to a file. It returns False if nothing was
@@ -414,6 +477,10 @@ async def open_download(endpoint: Endpoint) -> AsyncIterator[Download]:
     try:
         token = await _sign_in(gateway, endpoint)
         yield download
+        if gateway.recorder_clusters is not None:
+            warn(gateway.recorder_clusters.notice)
+        if gateway.has_partial_download:
+            warn("The history may be incomplete, because NATS or another recorder did not respond. Try again later.")
     finally:
         await gateway.close()
 

@@ -25,6 +25,7 @@ from helios_desktop.core.model.member_report import (
 )
 from helios_desktop.core.model.observation import (
     CONNECTED,
+    HANDOVER,
     STATUS_PERIOD_NS,
     Kind,
     Observation,
@@ -167,7 +168,9 @@ def read(
         phase = connection_change(observation).phase
     except DECODE_ERRORS:
         return ParseResult(memory, report)
-    if phase not in CONNECTED:
+    if observation.source == HANDOVER:
+        memory = replace(memory, pings_ns=(), seq=None, previous_seq=None)  # these belong to the old connection
+    elif phase not in CONNECTED:
         previous_seq = memory.previous_seq if memory.seq is None else memory.seq
         memory = replace(memory, pings_ns=(), seq=None, previous_seq=previous_seq, early_uptime=None)
     return ParseResult(replace(memory, is_live=phase is Phase.LIVE), report, may_resume=memory.previous_seq is not None)

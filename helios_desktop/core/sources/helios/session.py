@@ -15,7 +15,6 @@ import aiohttp
 
 from helios_desktop.core.model.observation import (
     Cause,
-    ConnectionChange,
     Kind,
     Observation,
     Phase,
@@ -374,7 +373,6 @@ class HeliosSession:
         group = running.group
         match effect:
             case Announce(change):
-                self._log_change(change)
                 self._on_observation(connection_observation(self._name, self._connection.epoch, self._now_ns(), change))
             case LogIn() | Refresh():
                 self._login_task = group.create_task(self._fetch_token(effect, running.gateway))
@@ -395,14 +393,6 @@ class HeliosSession:
                 if socket is not None and socket.epoch == effect.epoch:
                     group.create_task(self._send(socket, effect.text) if isinstance(effect, Send) else socket.close())
 
-    def _log_change(self, change: ConnectionChange) -> None:
-        if change.retry_at_ns is None:
-            _log.info("%s: connection %s (cause: %s) %s", self._name, change.phase, change.cause, change.detail)
-        else:
-            wait_s = (change.retry_at_ns - self._now_ns()) / NS
-            message = "%s: connection failed, retry %d in %.1f s (cause: %s) %s"
-            _log.warning(message, self._name, change.attempt, wait_s, change.cause, change.detail)
-
     # Requests
 
     async def _fetch_token(self, request: LogIn | Refresh, gateway: GatewayClient) -> None:
@@ -419,16 +409,10 @@ class HeliosSession:
                 case Refresh(refresh_token=refresh_token):
                     token = await gateway.refresh(refresh_token)
         except CallError as error:
-            cause = error.failure.cause
-            detail = error.failure.detail
-            # A 404 falls back to the next path, and a failed refresh falls back to the password.
-            if isinstance(request, LogIn) and cause is not Cause.NOT_FOUND:
-                _log.warning("%s: cannot log in (cause: %s) %s", self._name, cause, detail)
-            else:
-                _log.debug("%s: token request failed (cause: %s) %s", self._name, cause, detail)
+            _log.debug("%s: token request failed: %s", self._name, error)
             self._add_input(LoginFailed(request.number, error.failure))
         else:
-            _log.info("%s: authentication succeeded", self._name)
+            _log.debug("%s: authentication succeeded", self._name)
             self._add_input(TokenReceived(request.number, token))
             if token.expires_in is not None or token_expiry_s(token.token) is not None:
                 self._start_renewal()
@@ -484,6 +468,7 @@ class HeliosSession:
         self._opening = None
         socket = LiveSocket(epoch, ws, self._now_ns(), is_relay=ws.protocol in self._options.relay_protocols)
         self._socket = socket
+        self._options.on_clusters(gateway.recorder_clusters)
         self._add_input(SocketOpened(epoch))
 
         reason = await self._read_socket(socket, gateway)

@@ -37,6 +37,8 @@ class Endpoint:
         opaque_token_life_s: The assumed lifetime of tokens without a readable expiry time.
         login_path: A URL path to try before the known login paths, or "".
         metrics_port: The server's metrics port, or 0 to try the usual ports.
+        allows_recorder: Whether the server may be a recorder, which reports on a whole cluster.
+        needs_cluster_name: Whether to refuse the bare address of a recorder that has several clusters.
     """
 
     address: Address
@@ -46,6 +48,8 @@ class Endpoint:
     opaque_token_life_s: float = OPAQUE_TOKEN_LIFE_S
     login_path: str = ""
     metrics_port: int = 0
+    allows_recorder: bool = True
+    needs_cluster_name: bool = False
 
     @property
     def may_send_secrets(self) -> bool:

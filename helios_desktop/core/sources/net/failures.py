@@ -86,6 +86,7 @@ MESSAGES: Final = {
         "This is not a Helios {server}",
         "Check the scheme, the port and the path of the address.",
     ),
+    Cause.RECORDER_ADDRESS: FailureTemplate("This recorder has several clusters", "Use one of these addresses."),
     Cause.UNAPPROVED: FailureTemplate(
         "Approval needed",
         "To review and approve the change, choose Reconnect now in the app.",
@@ -206,6 +207,14 @@ _DIAGNOSED: Final = {
     Diagnosis.REPLACED: FailureTemplate(
         "Another server responded instead of the {server}",
         "This address has worked before. If it persists, check that the proxy passes on requests and WebSockets.",
+    ),
+    Diagnosis.UNKNOWN_CLUSTER: FailureTemplate(
+        "Cluster not found", "Use one of these addresses.", "this recorder has only other clusters"
+    ),
+    Diagnosis.RECORDER_IN_LIST: FailureTemplate(
+        "A recorder cannot be in a list of addresses",
+        "Use one recorder's address alone. For redundancy, put the recorders behind a load balancer.",
+        "it reports on the whole cluster, but each listed address must be one node",
     ),
     Diagnosis.LOGIN_INTERCEPTED: FailureTemplate("A proxy or web server refused the login", _BYPASS),
     Diagnosis.BAD_GATEWAY: FailureTemplate(

@@ -39,6 +39,7 @@ _REJECTIONS: Final = frozenset(
         Cause.REVOKED,
         Cause.UPDATE_NEEDED,
         Cause.UNAPPROVED,
+        Cause.RECORDER_ADDRESS,
         Cause.UNSUPPORTED,
     }
 )

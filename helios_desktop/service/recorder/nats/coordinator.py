@@ -30,6 +30,7 @@ from helios_desktop.service.recorder.nats.recordings import SharedRecordings
 from helios_desktop.service.recorder.nats.shared_cluster import SharedCluster
 from helios_desktop.service.recorder.nats.storage import FAILURES, Bucket, SharingError, pack, shared_name, unpack
 from helios_desktop.service.recorder.observed_cluster import read_alert_settings
+from helios_system.log_levels import NOTICE
 from helios_system.tasks import Tasks, keep_running, run_until_first_completed
 
 RENEWAL_S: Final = 1.0
@@ -190,7 +191,7 @@ class Coordinator:
         Args:
             recorder: The name of another recorder that monitors the cluster.
             subject: "overview" returns the cluster's serialized state and incidents. "recording" makes the recorder
-                store its latest recording in NATS, and has an empty response.
+                store its latest recording in NATS, and has an empty response unless that fails.
             cluster: The cluster's name in NATS, such as "helios-prod".
             timeout_s: How long to wait for the response.
         """
@@ -222,7 +223,9 @@ class Coordinator:
         live = self._peers.live | {self.name: self._own}
         configurations = {name: presence.configuration for name, presence in live.items()}
         if configurations != self._configurations:
-            _log.info("recorders that divide the clusters: %d", len(live))
+            for name in sorted((configurations.keys() ^ self._configurations.keys()) - {self.name}):
+                change = "joined" if name in live else "left"
+                _log.log(NOTICE, "recorder %s %s; the fleet size is now %d", name, change, len(live))
             self._configurations = configurations
             changed_keys = set(self.clusters)
 
@@ -275,6 +278,7 @@ class Coordinator:
                 self._nats.error = None
                 reconnects = self._nats.client.stats["reconnects"]
                 if reconnects != last_reconnects:
+                    _log.log(NOTICE, "connected to NATS as %s", self.name)
                     last_reconnects = reconnects
                     for cluster in self.active:
                         cluster.shared_alerts.invalidate()
@@ -313,8 +317,8 @@ class Coordinator:
 
     async def _store_recording(self, message: Msg) -> None:
         if cluster := self._requested_cluster(message):
-            await cluster.store_recording()
-            await self._nats.client.publish(message.reply)
+            is_stored = await cluster.store_recording()
+            await self._nats.client.publish(message.reply, b"" if is_stored else b"failed")
 
     def _requested_cluster(self, message: Msg) -> SharedCluster | None:
         # Reply only to inboxes. Other subjects could trick this recorder into writing to a key or the JetStream API.

@@ -13,6 +13,7 @@ from base64 import urlsafe_b64encode
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
+from enum import Enum, auto
 from functools import partial
 from http import HTTPStatus
 from pathlib import Path
@@ -23,10 +24,12 @@ from nats.js.errors import BadObjectMetaError, NotFoundError
 
 from helios_desktop.core.journal.files import NothingRecordedError, RecordingError, opened, reading
 from helios_desktop.core.model.observation import Kind
+from helios_desktop.core.recordings.handover import MAX_PAUSE_NS
 from helios_desktop.core.recordings.saving import concatenate, save
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.service.recorder.nats.client import MALFORMED, NatsConnection
 from helios_desktop.service.recorder.nats.storage import FAILURES
+from helios_gateway.backend import RecordingResult
 from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import error_name
 
@@ -38,11 +41,8 @@ _HOURS: Final = 24
 """Number of past hours to backfill if they are missing from NATS."""
 _MAX_BYTES: Final = 256 * 1024 * 1024
 _PERIOD_S: Final = 20.0
-_SLACK_NS: Final = 3 * NS
-"""Longest interval between recorded observations that does not count as a gap.
-
-A running monitor records a clock tick every second, so a longer interval means that recording was interrupted.
-"""
+_SEAM_MARGIN_NS: Final = 3 * NS // 4
+"""Distance of a handover from the end of a copy. The other recorder may have received its last message just later."""
 _SLOT_NS: Final = 10 * NS
 """Length of the time slots in which recordings from different recorders are compared.
 
@@ -51,6 +51,14 @@ A reachable cluster sends data at least once per slot, so a slot without data me
 _CORRUPTION_ERRORS: Final = (BadObjectMetaError, *MALFORMED)
 
 _log = logging.getLogger(__name__)
+
+
+class Upload(Enum):
+    """The outcome of storing one hour of a journal."""
+
+    NOT_NEEDED = auto()
+    SENT = auto()  # another recorder may still overwrite it
+    FAILED = auto()
 
 
 class _RecordedSpan(NamedTuple):
@@ -131,40 +139,39 @@ class SharedRecordings:
                     break
                 started_s = time.monotonic()
                 is_due = hour >= current_hour - _HOURS and (hour < current_hour or cluster not in self._watched)
-                if not is_due or await self.store(cluster, journal, hour):
+                if not is_due or await self.store(cluster, journal, hour) is Upload.NOT_NEEDED:
                     self._pending.discard((hour, cluster, journal))
                 await asyncio.sleep(4 * (time.monotonic() - started_s))  # leave most of the CPU time for the monitors
 
-    async def store(self, cluster: str, journal: Path, hour: int) -> bool:
+    async def store(self, cluster: str, journal: Path, hour: int) -> Upload:
         """Merge one hour of the journal into the recording in NATS. Failures are logged.
 
         Args:
             cluster: The cluster's name in NATS, such as "helios-prod".
             journal: This recorder's journal of the cluster.
             hour: The number of the hour since the epoch.
-
-        Returns:
-            True if the journal has nothing to add for this hour. False if the caller must try again later. Even a
-            successful upload returns False, because another recorder might overwrite the object.
         """
         within = hour * HOUR_NS, (hour + 1) * HOUR_NS
         try:
             if not (own := await in_thread(partial(_spans, journal, *within))):
-                return True
+                return Upload.NOT_NEEDED
             with tempfile.TemporaryDirectory() as folder:
                 stored = await self._download(cluster, hour, Path(folder), *within)
                 kept = _without_missed_slots(stored, own)
                 if all(_covers(kept, span.since_ns, span.until_ns) for span in own):
-                    return True
+                    return Upload.NOT_NEEDED
                 joined = Path(folder, "joined.helios")
                 if not await in_thread(partial(_join, own, stored, joined)):
-                    return True
+                    return Upload.NOT_NEEDED
                 await self._upload(f"{cluster}/{_name_of(hour)}", await asyncio.to_thread(joined.read_bytes))
         except (*FAILURES, RecordingError) as error:
             _log.warning("NATS: %s/%s was not stored: %s", cluster, _name_of(hour), error_name(error))
-        return False
+            return Upload.FAILED
+        return Upload.SENT
 
-    async def find(self, cluster: str, journal: Path, since_ns: EpochNs, until_ns: EpochNs, target: Path) -> bool:
+    async def find(
+        self, cluster: str, journal: Path, since_ns: EpochNs, until_ns: EpochNs, target: Path
+    ) -> RecordingResult:
         """Merge a time range from the journal and NATS into a new file. Uses only the journal if NATS is down.
 
         Args:
@@ -174,22 +181,21 @@ class SharedRecordings:
             until_ns: The end of the range, exclusive.
             target: The file to create.
 
-        Returns:
-            False if nothing was recorded in the range.
-
         Raises:
             OSError: The journal cannot be read, or the file cannot be written.
         """
         with tempfile.TemporaryDirectory() as folder:
             stored = []
+            is_partial = False
             try:
                 for hour in range(since_ns // HOUR_NS, (until_ns - 1) // HOUR_NS + 1):
                     stored += await self._download(cluster, hour, Path(folder), since_ns, until_ns)
             except FAILURES as error:
                 _log.warning("NATS: the recordings of %s cannot be read: %s", cluster, error_name(error))
+                is_partial = True
             try:
                 own = await in_thread(partial(_spans, journal, since_ns, until_ns))
-                return await in_thread(partial(_join, own, stored, target))
+                return RecordingResult(await in_thread(partial(_join, own, stored, target)), is_partial)
             except RecordingError as error:
                 raise OSError(str(error)) from None
 
@@ -248,17 +254,18 @@ class SharedRecordings:
 
 
 async def is_complete(journal: Path, since_ns: EpochNs, until_ns: EpochNs) -> bool:
-    """Return whether the journal file covers [since_ns, until_ns) without a gap of more than 3 s.
+    """Return whether the journal file has cluster data throughout [since_ns, until_ns).
 
     The file is read in a thread; if it is unreadable, the result is False.
     """
     with suppress(RecordingError):
-        return _covers(await in_thread(partial(_spans, journal, since_ns, until_ns)), since_ns, until_ns)
+        spans = await in_thread(partial(_spans, journal, since_ns, until_ns))
+        return _covers([span for span in spans if span.data_slots.issuperset(_whole_slots(span))], since_ns, until_ns)
     return False
 
 
 def _covers(spans: Sequence[_RecordedSpan], since_ns: int, until_ns: int) -> bool:
-    return any(span.since_ns - _SLACK_NS <= since_ns and until_ns <= span.until_ns + _SLACK_NS for span in spans)
+    return any(span.since_ns - MAX_PAUSE_NS <= since_ns and until_ns <= span.until_ns + MAX_PAUSE_NS for span in spans)
 
 
 def _spans(path: Path, since_ns: int, until_ns: int) -> list[_RecordedSpan]:
@@ -276,7 +283,7 @@ def _spans(path: Path, since_ns: int, until_ns: int) -> list[_RecordedSpan]:
         for line in (line for chunk in chunks for line in reader.lines(chunk)):
             if not since_ns <= (at_ns := line.received_ns) < until_ns:
                 continue
-            if not bounds or at_ns - bounds[-1][1] > _SLACK_NS:
+            if not bounds or at_ns - bounds[-1][1] > MAX_PAUSE_NS:
                 bounds.append([at_ns, at_ns])
             bounds[-1][1] = max(bounds[-1][1], at_ns)
             if line.kind is Kind.FRAME or line.status == HTTPStatus.OK:
@@ -293,15 +300,22 @@ def _without_missed_slots(spans: Sequence[_RecordedSpan], others: Sequence[_Reco
     slots_with_data = {slot for other in others for slot in _whole_slots(other) if slot in other.data_slots}
     parts = []
     for span in spans:
-        missed_slots = slots_with_data - span.data_slots
+        missed_slots = slots_with_data.intersection(_whole_slots(span)) - span.data_slots
+        # Ignore isolated slots, which can differ by chance when the cluster itself fails or recovers.
+        missed_slots &= _neighbours(missed_slots)
+        # The connection was lost and restored in the adjacent slots.
+        missed_slots |= {slot for slot in _neighbours(missed_slots) if {slot - 1, slot, slot + 1} <= slots_with_data}
         since_ns = span.since_ns
         for slot in _whole_slots(span):
-            # Ignore isolated slots, which can differ by chance when the cluster itself fails or recovers.
-            if slot in missed_slots and (slot - 1 in missed_slots or slot + 1 in missed_slots):
+            if slot in missed_slots:
                 parts.append(span._replace(since_ns=since_ns, until_ns=slot * _SLOT_NS))
                 since_ns = (slot + 1) * _SLOT_NS
         parts.append(span._replace(since_ns=since_ns))
     return [part for part in parts if part.since_ns < part.until_ns]
+
+
+def _neighbours(slots: set[int]) -> set[int]:
+    return {slot + step for slot in slots for step in (-1, 1)}
 
 
 def _whole_slots(span: _RecordedSpan) -> range:
@@ -311,17 +325,19 @@ def _whole_slots(span: _RecordedSpan) -> range:
 def _choose(spans: Sequence[_RecordedSpan]) -> list[_RecordedSpan]:
     """Select non-overlapping parts of `spans` that together cover the same time ranges.
 
-    The selection switches between files as rarely as possible, because each switch appears in the merged recording as a
-    restart of monitoring.
+    The selection switches between files as rarely as possible, because clients must then regenerate the events.
     """
     parts: list[_RecordedSpan] = []
     while spans:
         since_ns = min(span.since_ns for span in spans)
         best = max((span for span in spans if span.since_ns <= since_ns + NS), key=lambda span: span.until_ns)
+        spans = [span for span in spans if span.until_ns > best.until_ns + NS]
+        if any(max(span.since_ns, best.since_ns) < best.until_ns - MAX_PAUSE_NS for span in spans):
+            best = best._replace(until_ns=best.until_ns - _SEAM_MARGIN_NS)
+
         is_continued = parts and parts[-1].path == best.path
         parts.append(best._replace(since_ns=parts.pop().since_ns) if is_continued else best)
-        later = (span for span in spans if span.until_ns > best.until_ns + NS)
-        spans = [span._replace(since_ns=max(span.since_ns, best.until_ns)) for span in later]
+        spans = [span._replace(since_ns=max(span.since_ns, best.until_ns)) for span in spans]
     return parts
 
 

@@ -17,14 +17,16 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.monitor.journaling import journal_of, notification_log_of
 from helios_desktop.service.recorder.nats.assignment import WATCHERS, WatchQuality
-from helios_desktop.service.recorder.nats.recordings import HOUR_NS, SharedRecordings, is_complete
+from helios_desktop.service.recorder.nats.recordings import HOUR_NS, SharedRecordings, Upload, is_complete
 from helios_desktop.service.recorder.nats.shared_alerts import SharedAlerts
 from helios_desktop.service.recorder.nats.shared_overview import describe_shared, pack_overview
 from helios_desktop.service.recorder.nats.storage import FAILURES, Bucket, shared_name
 from helios_desktop.service.recorder.observed_cluster import MonitoringChanged, ObservedCluster
 from helios_desktop.service.recorder.readiness import Check, ClusterReadiness
 from helios_desktop.service.recorder.readiness_checks import why_not_observing
+from helios_gateway.backend import RecordingResult
 from helios_protocol.timestamps import EpochNs
+from helios_system.log_levels import NOTICE
 from helios_system.tasks import Tasks
 
 WARM_S: Final = 15.0
@@ -223,19 +225,16 @@ class SharedCluster(ObservedCluster):
         state, now_ns = (monitor.state, monitor.now_ns()) if monitor else (ClusterState(), time.time_ns())
         return pack_overview(state, now_ns, self._overview, self.readiness().problems)
 
-    async def write_recording(self, target: Path, since_ns: EpochNs, until_ns: EpochNs) -> bool:
+    async def write_recording(self, target: Path, since_ns: EpochNs, until_ns: EpochNs) -> RecordingResult:
         """Write a time range of the recording to a new file, and fill its gaps from the recordings in NATS.
 
         To fill recent gaps, this first asks other recorders to upload their latest data. Each request has its own
-        timeout (`_RECORDING_S`). NATS errors are suppressed.
+        timeout (`_RECORDING_S`). If NATS or a recorder does not respond, the result is marked as partial.
 
         Args:
             target: The file to create.
             since_ns: The start of the range.
             until_ns: The end of the range, exclusive.
-
-        Returns:
-            False if nothing was recorded in the range.
 
         Raises:
             OSError: The local journal cannot be read, or the file cannot be written.
@@ -244,21 +243,29 @@ class SharedCluster(ObservedCluster):
         await self._flush_recording()
         if self._monitor is not None and await is_complete(self.journal, since_ns, min(until_ns, now_ns)):
             return await super().write_recording(target, since_ns, until_ns)
-        if until_ns > now_ns - 2 * HOUR_NS:
-            for recorder in self._coordinator.other_watchers(self.key)[:WATCHERS]:
-                with suppress(*FAILURES):
-                    await self._coordinator.ask(recorder, "recording", self.key, _RECORDING_S)
-        return await self._coordinator.recordings.find(self.key, self.journal, since_ns, until_ns, target)
 
-    async def store_recording(self) -> None:
-        """Flush the journal, and upload the data of the current and the previous hour to NATS.
+        is_uploaded = until_ns <= now_ns - 2 * HOUR_NS or await self._ask_for_recordings()
+        result = await self._coordinator.recordings.find(self.key, self.journal, since_ns, until_ns, target)
+        return result if is_uploaded else dataclasses.replace(result, is_partial=True)
 
-        NATS stores one shared recording per hour, into which the data is merged. A failed upload is only logged.
-        """
+    async def store_recording(self) -> bool:
+        """Flush the journal, and merge the current and the previous hour into NATS. Return False if that fails."""
         await self._flush_recording()
         hour = time.time_ns() // HOUR_NS
-        for recent in (hour, hour - 1):
-            await self._coordinator.recordings.store(self.key, self.journal, recent)
+        recordings = self._coordinator.recordings
+        outcomes = [await recordings.store(self.key, self.journal, recent) for recent in (hour, hour - 1)]
+        return Upload.FAILED not in outcomes
+
+    async def _ask_for_recordings(self) -> bool:
+        """Ask the cluster's other recorders to upload their latest data, and return whether they all did."""
+        is_uploaded = not self._coordinator.is_starting
+        for recorder in self._coordinator.other_watchers(self.key)[:WATCHERS]:
+            try:
+                if await self._coordinator.ask(recorder, "recording", self.key, _RECORDING_S):
+                    is_uploaded = False
+            except FAILURES:
+                is_uploaded = False
+        return is_uploaded
 
     def _runs(self, task: str) -> bool:
         return task in self._tasks and not self._tasks[task].done()
@@ -282,12 +289,12 @@ class SharedCluster(ObservedCluster):
             await self._monitor.flush_recording()
 
     async def _alert(self) -> None:
-        _log.info("this recorder now watches %s", self._config.name)
+        _log.log(NOTICE, "%s: assigned to this recorder", self._config.name)
         self._is_released.clear()
         with self._coordinator.recordings.storing(self.key, self.journal):
             async with self._notifying() as notifier, self.shared_alerts.sharing(notifier):
                 await self._is_released.wait()
-        _log.info("other recorders now watch %s", self._config.name)
+        _log.log(NOTICE, "%s: handed over to other recorders", self._config.name)
         if self._log_path is not None:
             with suppress(OSError):  # a stale log would resend old alerts if reassigned during a NATS outage
                 await asyncio.to_thread(self._log_path.unlink)

@@ -14,7 +14,6 @@ from helios_desktop.core.sources.helios.session import BURST_MESSAGES, BURST_NS
 from helios_protocol.endpoints import LOGIN_PATHS, RestCall
 from helios_protocol.messages import Latency
 from helios_protocol.subscription import PING_FRAME, subscribe_frame
-from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS
 from tests.core.sources.helios.connection_driver import START_NS
 from tests.core.sources.helios.messages import message
@@ -121,18 +120,15 @@ async def test_burst_yields_after_count_or_time_limit(frame_ns: int, at_once: in
     assert [after - before for before, after in pairwise(counts) if after > before] == [at_once] * 3
 
 
-async def test_backoff_is_logged_is_idle_and_can_be_skipped(caplog: pytest.LogCaptureFixture) -> None:
+async def test_backoff_is_quiet_is_idle_and_can_be_skipped(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.WARNING, "helios_desktop")
     gateway = SmallGateway()
     watcher = StillWatcher()
     gateway.login_path = LOGIN_PATHS[1]
     gateway.login_answers.extend([(500, "broken"), (200, "")])
     async with served(gateway) as address, watched(address, watcher=watcher) as (_, session):
-        wait_s = (((await watcher.until_phase(Phase.BACKOFF)).retry_at_ns or 0) - START_NS) / NS
-        assert [text for text in caplog.messages if text.startswith("node1:")] == [
-            "node1: cannot log in (cause: server_error) 500 broken",
-            f"node1: connection failed, retry 1 in {wait_s:.1f} s (cause: server_error) 500 broken",
-        ]
+        await watcher.until_phase(Phase.BACKOFF)
+        assert not caplog.messages
         watcher.clock_reads = 0
         for _turn in range(200):
             await asyncio.sleep(0)

@@ -1,0 +1,29 @@
+"""Log when connections fail and recover, but not each retry."""
+
+import logging
+
+from helios_desktop.core.model.observation import FAILED, RECEIVING, Cause, ConnectionChange, Phase
+from helios_desktop.core.sources.net.failures import explain
+from helios_system.log_levels import NOTICE
+
+_log = logging.getLogger(__name__)
+
+
+class ConnectionLog:
+    """Logger for one cluster's connections. Each cause of failure is logged once until the connection recovers."""
+
+    def __init__(self) -> None:
+        self._logged_causes: dict[str, set[Cause]] = {}
+
+    def add(self, cluster: str, server: str, change: ConnectionChange) -> None:
+        """Log a change in the connection to one of a cluster's servers."""
+        _log.debug("%s: %s: connection %s (cause: %s) %s", cluster, server, change.phase, change.cause, change.detail)
+        if change.phase is Phase.CLOSED:
+            self._logged_causes.pop(server, None)
+        elif change.phase in RECEIVING and change.cause is Cause.NONE:
+            has_recovered = bool(self._logged_causes.pop(server, None))
+            _log.log(NOTICE if has_recovered else logging.INFO, "%s: connected to %s", cluster, server)
+        elif change.phase in FAILED | RECEIVING and change.cause not in self._logged_causes.setdefault(server, set()):
+            self._logged_causes[server].add(change.cause)
+            message = explain(change.cause, change.detail.removeprefix(f"{server}: "), diagnosis=change.diagnosis)
+            _log.warning("%s: %s: %s", cluster, server, message)

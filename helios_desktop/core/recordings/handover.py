@@ -1,0 +1,85 @@
+"""Handovers: points at which a fleet's history switches from one recorder's copy to another's.
+
+Each recorder derives its own incidents, so a fault that spans a handover is in both copies. Replaying both copies'
+observations as one run derives it once.
+"""
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.journal.copying import TimeSlice
+from helios_desktop.core.model.observation import (
+    CONNECTED,
+    HANDOVER,
+    Cause,
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_change,
+    connection_observation,
+)
+from helios_protocol.json_codec import DECODE_ERRORS
+from helios_protocol.timestamps import NS, EpochNs
+
+MAX_PAUSE_NS: Final = 3 * NS
+"""Longest interval between observations that is not a gap. A running monitor records a clock tick every second."""
+
+
+def is_handover(earlier: TimeSlice, later: TimeSlice) -> bool:
+    """Return whether `later` follows `earlier` without a gap, and its recorder was already running."""
+    was_running = later.starts_mid_run and later.run.started_ns < earlier.last_ns
+    return was_running and 0 <= later.first_ns - earlier.last_ns <= MAX_PAUSE_NS
+
+
+def group_handovers(slices: Sequence[TimeSlice]) -> list[list[TimeSlice]]:
+    """Group consecutive slices that are connected by handovers."""
+    groups: list[list[TimeSlice]] = []
+    for time_slice in slices:
+        if not (groups and is_handover(groups[-1][-1], time_slice)):
+            groups.append([])
+        groups[-1].append(time_slice)
+    return groups
+
+
+def before_shutdown(observations: Iterable[Observation], last_ns: EpochNs) -> Iterator[Observation]:
+    """Omit the disconnects of a recorder that stopped at `last_ns`, because its successor stayed connected."""
+    return (item for item in observations if item.received_ns < last_ns - MAX_PAUSE_NS or not _is_disconnect(item))
+
+
+def _is_disconnect(observation: Observation) -> bool:
+    try:
+        return observation.kind is Kind.CONNECTION and connection_change(observation).phase is Phase.CLOSED
+    except DECODE_ERRORS:
+        return False
+
+
+def taken_over(observations: Iterable[Observation], old: ClusterState, new: ClusterState) -> Iterator[Observation]:
+    """Yield the successor's connection states, and then its observations, as if the predecessor had made them.
+
+    Args:
+        observations: The successor's observations after the handover.
+        old: The predecessor's state at the handover.
+        new: The successor's state at the handover.
+    """
+    # Each recorder numbers its own connections, and a different number would suggest a restarted node.
+    epoch_shifts = {}
+    for name, observer in new.observers.items():
+        epoch = observer.connection.epoch
+        if name in old.observers:
+            previous = old.observers[name].connection
+            epoch = previous.epoch if previous.phase in CONNECTED else previous.epoch + 1
+            epoch_shifts[name] = epoch - observer.connection.epoch
+        if (change := observer.connection.changed) is not None:
+            yield replace(change, epoch=epoch, received_ns=old.now_ns, source=HANDOVER)
+
+    # The successor may reach the same nodes at other addresses.
+    for name in sorted(old.observers.keys() - new.observers.keys()):
+        removal = ConnectionChange(Phase.CLOSED, Cause.ADDRESS_REMOVED)
+        yield connection_observation(name, old.observers[name].connection.epoch, old.now_ns, removal)
+
+    for observation in observations:
+        yield replace(observation, epoch=observation.epoch + epoch_shifts.get(observation.observer, 0))

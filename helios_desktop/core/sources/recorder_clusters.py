@@ -1,0 +1,35 @@
+"""The clusters behind a recorder's address."""
+
+from dataclasses import dataclass, replace
+from typing import Final
+
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.failures import detail_of
+from helios_protocol.endpoints import cluster_path
+
+_MAX_LISTED: Final = 50
+
+
+@dataclass(frozen=True)
+class RecorderClusters:
+    """A recorder's address and the names of its clusters. The bare address serves the first one."""
+
+    root: Address
+    names: tuple[str, ...]
+
+    def address_of(self, name: str) -> Address:
+        """Return a cluster's own address."""
+        return replace(self.root, path=self.root.path + cluster_path(name))
+
+    @property
+    def listing(self) -> str:
+        """The clusters' addresses on one line."""
+        text = ", ".join(str(self.address_of(name)) for name in self.names[:_MAX_LISTED])
+        omitted = len(self.names) - _MAX_LISTED
+        return f"{text} and {omitted} more" if omitted > 0 else text
+
+    @property
+    def notice(self) -> str:
+        """A warning for users of the bare address."""
+        others = replace(self, names=self.names[1:])
+        return f"This address shows only {detail_of(self.names[0])}. The recorder has other clusters: {others.listing}"
