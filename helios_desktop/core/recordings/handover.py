@@ -5,12 +5,12 @@ observations as one run derives it once.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Final
 
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.copying import TimeSlice
+from helios_desktop.core.journal.gaps import MAX_PAUSE_NS
 from helios_desktop.core.model.observation import (
     CONNECTED,
     HANDOVER,
@@ -23,10 +23,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
 )
 from helios_protocol.json_codec import DECODE_ERRORS
-from helios_protocol.timestamps import NS, EpochNs
-
-MAX_PAUSE_NS: Final = 3 * NS
-"""Longest interval between observations that is not a gap. A running monitor records a clock tick every second."""
+from helios_protocol.timestamps import EpochNs
 
 
 def is_handover(earlier: TimeSlice, later: TimeSlice) -> bool:

@@ -26,12 +26,13 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.appender import CHECKPOINT_EVERY
 from helios_desktop.core.journal.copying import TimeSlice, split_at_holes
 from helios_desktop.core.journal.database import check_cancelled
+from helios_desktop.core.journal.gaps import MAX_PAUSE_NS
 from helios_desktop.core.journal.notes import PutNote
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.writer import Item, Writer
 from helios_desktop.core.model.event_filter import TimeWindow
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.recordings.handover import MAX_PAUSE_NS, before_shutdown, group_handovers, taken_over
+from helios_desktop.core.recordings.handover import before_shutdown, group_handovers, taken_over
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
 from helios_desktop.core.recordings.seek import ReplayStep, replay_steps, restore_checkpoint
 from helios_desktop.core.system.version import program_version

@@ -44,7 +44,7 @@ from helios_desktop.core.journal.notes import put
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.event_filter import TimeWindow
-from helios_desktop.core.model.observation import Kind
+from helios_desktop.core.model.observation import HANDOVER, Kind
 from helios_desktop.core.recordings.handover import is_handover
 from helios_desktop.core.recordings.reprocess import OnProgress, reprocess_slices, start_checkpoints
 from helios_protocol.timestamps import EpochNs
@@ -146,17 +146,13 @@ def join_downloads(
     return save(joined, target, now_ns)
 
 
-def insert(source: Path, journal: Path, gap_since_ns: EpochNs, newer: TimeSlice | None) -> TimeSlice | None:
+def insert(source: Path, journal: Path, gap_since_ns: EpochNs) -> None:
     """Backfill the end of a journal gap with part of a gateway's recording. Pass the parts newest first.
 
     Args:
         source: The downloaded part.
         journal: The journal that this process is recording.
         gap_since_ns: The gap's start time, which identifies it.
-        newer: The result of the previous call for this gap, or None for the first call.
-
-    Returns:
-        The oldest slice inserted so far, to pass as `newer` with the next part, or None if there is none.
 
     Raises:
         RecordingError: `source` cannot be read, or cannot be inserted into the journal.
@@ -166,12 +162,12 @@ def insert(source: Path, journal: Path, gap_since_ns: EpochNs, newer: TimeSlice 
     with opened(source) as reader, closing(open_journal(journal)) as connection:
         for time_slice in reversed(all_slices(reader)):
             part = copy_part_of(reader, time_slice, lambda _count: None)
-            is_continued = newer is None or _run_key(newer) == _run_key(time_slice) or is_handover(time_slice, newer)
-            join = partial(_join, reader, part) if is_continued else None
+            # No recorder had the state that results from a handover, so the next run cannot continue from it.
+            observations = reader.observations(time_slice.first_seq - 1, time_slice.last_seq)
+            has_handover = any(observation.source == HANDOVER for _seq, observation in observations)
+            join = None if has_handover else partial(_join, reader, part)
             if not insert_part(reader, connection, part, gap_since_ns, join):
                 raise RecordingError(f"Cannot add older data to {journal}: it is too large or had a wrong clock.")
-            newer = time_slice
-    return newer
 
 
 @contextmanager

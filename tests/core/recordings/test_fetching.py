@@ -28,12 +28,14 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.recordings.fetching import download_part, fetch_history
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
 from helios_desktop.core.recordings.saving import save
-from helios_desktop.core.recordings.seek import position_at
+from helios_desktop.core.recordings.seek import position_at, run_ends
 from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.core.timeline.timeline import read_timeline
 from helios_protocol.timestamps import NS
 from tests.support import reports as reported
 from tests.support.journal_checks import check_journal_integrity
 from tests.support.reducer_driver import load_capture
+from tests.support.timelines import rows_of
 
 pytestmark = pytest.mark.slow
 
@@ -225,3 +227,16 @@ async def test_part_is_requested_again_as_often_as_the_gateway_asks(tmp_path: Pa
     waits_s.append(86_400)
     with pytest.raises(CallError):
         await download_part(download, 0, 1, tmp_path)
+
+
+async def test_other_recorders_history_leaves_no_gap(pair: Pair) -> None:
+    pair.watch(len(pair.seen) - 20, len(pair.seen))
+    pair.gateway.unlink()
+    reported.record(pair.gateway, [replace(item, received_ns=item.received_ns + 1_000) for item in pair.seen])
+
+    await fetch_history(pair.laptop, pair.download, lambda: None)
+
+    with JournalReader(pair.laptop) as reader:
+        fetched, live = run_ends(reader, reader.runs())
+        assert fetched.now_ns < live.now_ns
+        assert "no_data" not in {row.type for row in rows_of(read_timeline(reader))}

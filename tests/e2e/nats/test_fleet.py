@@ -83,7 +83,7 @@ async def test_outage_survives_restarts(fleet: Fleet, tmp_path: Path) -> None:
     assigned = fleet.last(r"billing is monitored by (.*)").split(", ")
     assert await client(assigned[0], "status") == 0
     fleet.process.send_signal(signal.SIGUSR2)
-    await until(lambda: bool(alerts("firing")))
+    await until(lambda: bool(alerts("active")))
 
     for name, number in zip(assigned, (signal.SIGKILL, signal.SIGTERM), strict=True):
         await fleet.restart(name, number)
@@ -91,7 +91,7 @@ async def test_outage_survives_restarts(fleet: Fleet, tmp_path: Path) -> None:
     await fleet.restart("nats", signal.SIGKILL)
     assert not alerts("resolved")
     fleet.process.send_signal(signal.SIGUSR2)
-    await until(lambda: alerts("resolved") == alerts("firing"))
+    await until(lambda: alerts("resolved") == alerts("active"))
 
     for name in ("recorder1", "recorder2", "recorder3"):
         path = tmp_path / f"{name}.helios"

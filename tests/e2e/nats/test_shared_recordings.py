@@ -157,3 +157,11 @@ async def test_stores_finished_hours_and_current_on_move(
             await until(lambda: is_stored(range(-10, 0)))
         await until(lambda: is_stored(range(-10, 10)))
         await until(lambda: not shared_recordings._pending)
+
+
+async def test_short_gap_between_recorders_is_filled(tmp_path: Path, nats: NatsConnection) -> None:
+    for name, seconds in {"stopped": range(30), "successor": range(31, 100), "partner": range(10, 60)}.items():
+        journal = await record(tmp_path / f"{name}.journal", *seconds)
+        assert await SharedRecordings(nats).store(ORDERS, journal, HOUR) is Upload.SENT
+
+    assert await found(nats, tmp_path / "none.journal") == list(range(100))

@@ -168,8 +168,8 @@ def read(
         phase = connection_change(observation).phase
     except DECODE_ERRORS:
         return ParseResult(memory, report)
-    if observation.source == HANDOVER:
-        memory = replace(memory, pings_ns=(), seq=None, previous_seq=None)  # these belong to the old connection
+    if observation.source == HANDOVER and phase in CONNECTED:
+        memory = replace(memory, pings_ns=(), boot=None)  # sequence numbers are compared only within one boot
     elif phase not in CONNECTED:
         previous_seq = memory.previous_seq if memory.seq is None else memory.seq
         memory = replace(memory, pings_ns=(), seq=None, previous_seq=previous_seq, early_uptime=None)

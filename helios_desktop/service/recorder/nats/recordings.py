@@ -22,9 +22,12 @@ from typing import Final, NamedTuple
 from nats.js.api import ObjectInfo, ObjectStoreConfig
 from nats.js.errors import BadObjectMetaError, NotFoundError
 
+from helios_desktop.core.journal.copying import time_slices
 from helios_desktop.core.journal.files import NothingRecordedError, RecordingError, opened, reading
+from helios_desktop.core.journal.gaps import MAX_PAUSE_NS
+from helios_desktop.core.model.event_filter import TimeWindow
 from helios_desktop.core.model.observation import Kind
-from helios_desktop.core.recordings.handover import MAX_PAUSE_NS
+from helios_desktop.core.recordings.handover import group_handovers
 from helios_desktop.core.recordings.saving import concatenate, save
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.service.recorder.nats.client import MALFORMED, NatsConnection
@@ -279,11 +282,15 @@ def _spans(path: Path, since_ns: int, until_ns: int) -> list[_RecordedSpan]:
     slots = set[int]()
     with opened(path) as reader, reading(path), reader.snapshot():
         chunks = sorted(reader.chunks_during(since_ns, until_ns), key=lambda chunk: chunk.first_ns)
+        # A recorder that starts just after another has stopped leaves a short gap, which a third may be able to fill.
+        groups = group_handovers(time_slices(reader, TimeWindow(since_ns, until_ns)))
+        restarts_ns = {group[0].first_ns for group in groups if group[0].clock_change_ns is None}
         # Scan every line, not just the chunk headers: a suspended recorder leaves a gap inside a chunk.
         for line in (line for chunk in chunks for line in reader.lines(chunk)):
             if not since_ns <= (at_ns := line.received_ns) < until_ns:
                 continue
-            if not bounds or at_ns - bounds[-1][1] > MAX_PAUSE_NS:
+            if not bounds or at_ns - bounds[-1][1] > MAX_PAUSE_NS or at_ns in restarts_ns:
+                restarts_ns.discard(at_ns)
                 bounds.append([at_ns, at_ns])
             bounds[-1][1] = max(bounds[-1][1], at_ns)
             if line.kind is Kind.FRAME or line.status == HTTPStatus.OK:
@@ -330,7 +337,9 @@ def _choose(spans: Sequence[_RecordedSpan]) -> list[_RecordedSpan]:
     parts: list[_RecordedSpan] = []
     while spans:
         since_ns = min(span.since_ns for span in spans)
-        best = max((span for span in spans if span.since_ns <= since_ns + NS), key=lambda span: span.until_ns)
+        if not parts:
+            since_ns += NS  # the first observations of complete copies differ by up to a tick
+        best = max((span for span in spans if span.since_ns <= since_ns), key=lambda span: span.until_ns)
         spans = [span for span in spans if span.until_ns > best.until_ns + NS]
         if any(max(span.since_ns, best.since_ns) < best.until_ns - MAX_PAUSE_NS for span in spans):
             best = best._replace(until_ns=best.until_ns - _SEAM_MARGIN_NS)
