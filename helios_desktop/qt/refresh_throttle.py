@@ -10,7 +10,7 @@ from PySide6.QtCore import QElapsedTimer, QEvent, QObject, Qt, QTimer
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.observation import Observation
 from helios_protocol.message_types import PERIODIC_TYPES
 
 FRAME_MS: Final = 100
@@ -20,21 +20,9 @@ COALESCE_MS: Final = 80
 
 Applies only if the previous refresh was more than `QUIET_MS` ago.
 """
-AGE_MS: Final = 1040
-"""Refresh interval when no messages arrive, so that the displayed age of the data keeps advancing.
-
-Slightly longer than an idle cluster's one-second message interval, to avoid refreshing twice per message.
-"""
-STABLE_MS: Final = 2_500
-"""Refresh interval while the cluster is stable.
-
-Routine periodic messages wait for this refresh instead of triggering their own.
-"""
-MAX_DEFERRED: Final = 40
-"""Maximum number of periodic messages that may wait for the next scheduled refresh.
-
-A larger backlog is unusual, so the next message triggers an early refresh.
-"""
+AGE_MS: Final = 1_000
+"""Refresh interval of the active window. Periodic messages wait for this refresh instead of triggering their own."""
+INACTIVE_AGE_MS: Final = 2_500
 STALL_MS: Final = 300
 """Threshold for a stalled GUI.
 
@@ -51,31 +39,31 @@ _MAX_BACKOFF_MS: Final = 10_000
 
 If the process is suspended during a refresh, the refresh appears very slow and would otherwise cause a long pause.
 """
+_ROUTINE_TYPES: Final = PERIODIC_TYPES | {"connection"}
+"""Event types that can wait for the timer. A stopped node causes "connection" events at every retry."""
 _log = logging.getLogger(__name__)
 
 
 class RefreshThrottle(QObject):
     """Scheduler that coalesces updates into rate-limited panel refreshes.
 
-    Panels are refreshed when new data arrives. To keep text such as "5 s ago" current, they are also refreshed on a
-    timer (`AGE_MS`), which slows down (`STABLE_MS`) while `can_wait` returns True. A refresh must therefore be cheap if
-    nothing has changed.
+    Panels are refreshed after an event or a change of status, and on a timer (`AGE_MS`) that keeps values and text
+    such as "5 s ago" current. A refresh must therefore be cheap if nothing has changed.
 
     Hidden panels are skipped. Refreshing stops while the window is minimised, and resumes when it is shown again.
 
     Args:
         window: The window that contains the panels and owns the throttle.
-        can_wait: Returns whether periodic messages can be drawn later without a visible difference.
+        status: Returns a value whose changes must appear at once.
     """
 
-    def __init__(self, window: QWidget, can_wait: Callable[[], bool] = lambda: False) -> None:
+    def __init__(self, window: QWidget, status: Callable[[], object] = lambda: None) -> None:
         super().__init__(window)
         self._window = window
-        self._can_wait = can_wait
-        self._is_stable = True
+        self._status = status
+        self._shown_status: object = None
         self._panels: list[tuple[QWidget, Callable[[], None]]] = []
         self._is_requested = False
-        self._deferred_count = 0
 
         self._since_refresh = QElapsedTimer()
         self._since_refresh.start()
@@ -94,21 +82,11 @@ class RefreshThrottle(QObject):
         """
         self._panels.append((panel, refresh))
 
-    def on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
-        """Request a refresh for a new observation. Register this with the cluster's `listen` method.
-
-        Clock ticks that produce no events are ignored. While the cluster is stable, up to `MAX_DEFERRED` periodic
-        messages wait for the next scheduled refresh instead.
-        """
+    def on_observation(self, _observation: Observation, events: tuple[Event, ...]) -> None:
+        """Request a refresh unless the observation is routine. Register this with the cluster's `listen` method."""
         if self._is_requested:
             return
-        if observation.kind is Kind.TICK and not events:
-            return  # a tick only changes the displayed ages
-
-        can_defer = self._is_stable and self._deferred_count < MAX_DEFERRED
-        if can_defer and all(event.type in PERIODIC_TYPES for event in events):
-            self._deferred_count += 1
-        else:
+        if any(event.type not in _ROUTINE_TYPES for event in events) or self._status() != self._shown_status:
             self.request_refresh()
 
     def request_refresh(self) -> None:
@@ -127,7 +105,6 @@ class RefreshThrottle(QObject):
         """Refresh all visible panels immediately, unless the window is hidden or minimised."""
         self._frame_timer.stop()
         self._is_requested = False
-        self._deferred_count = 0
 
         late_ms = self._since_refresh.restart() - self._due_ms
         if late_ms > STALL_MS:
@@ -136,7 +113,7 @@ class RefreshThrottle(QObject):
         if not self._is_visible():
             return
 
-        self._is_stable = self._can_wait()
+        self._shown_status = self._status()
         for panel, refresh in self._panels:
             if not panel.isVisible():
                 continue
@@ -149,7 +126,7 @@ class RefreshThrottle(QObject):
         # Back off after a slow refresh. Otherwise frames run back to back and starve the connections.
         refresh_ms = self._since_refresh.elapsed()
         self._backoff_ms = min(refresh_ms * _BACKOFF_FACTOR, _MAX_BACKOFF_MS) if refresh_ms > STALL_MS else 0
-        age_ms = max(STABLE_MS if self._is_stable else AGE_MS, self._backoff_ms)
+        age_ms = max(AGE_MS if self._window.isActiveWindow() else INACTIVE_AGE_MS, self._backoff_ms)
         self._age_timer.start(age_ms)
         self._due_ms = min(self._due_ms, refresh_ms + age_ms)
 
@@ -165,15 +142,15 @@ class RefreshThrottle(QObject):
         if event.type() in {QEvent.Type.Show, QEvent.Type.Hide, QEvent.Type.WindowStateChange}:
             if self._is_visible():
                 self._age_timer.start(AGE_MS)
-                self._is_stable = False
                 self._is_requested = True
                 self._frame_timer.start(0)
             else:
                 self._age_timer.stop()
                 self._frame_timer.stop()
-                self._is_stable = True
                 self._is_requested = False
                 self._due_ms = inf
+        elif event.type() is QEvent.Type.WindowActivate:
+            self.request_refresh()
         return False
 
     def _is_visible(self) -> bool:

@@ -11,10 +11,11 @@ from helios_desktop.core.cluster.health.node_stats import with_latest_stats
 from helios_desktop.core.cluster.state import ClusterState, NodeState, assess
 from helios_desktop.core.config.cluster_config import DemoAccess
 from helios_desktop.core.model.formatting import TimeStyle
-from helios_desktop.core.model.health import ClusterHealth, Health
+from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
 from helios_desktop.core.model.member_report import MemberReport
+from helios_desktop.core.model.observation import RECEIVING
 from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.monitor import Monitor
@@ -27,13 +28,11 @@ from helios_desktop.qt.navigation_state import NavigationState
 from helios_desktop.qt.navigator import LOADING, UNREADABLE, Navigator
 from helios_desktop.qt.pages import Page, TopLevelView, is_same_cluster, source_of
 from helios_desktop.qt.style.theme import Theme
-from helios_desktop.qt.wording.connection_text import connection_summary
 from helios_protocol.sorting import sorted_names
-from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.timestamps import EpochNs
 from helios_protocol.topics import Topic
 
 _EMPTY_STATE = ClusterState()
-_STABLE_AFTER_NS: Final = 60 * NS
 _ZONE_CHECK_MS: Final = 5_000
 
 
@@ -322,19 +321,12 @@ class ViewContext(QObject):
         return ClusterHealth(headline="", detail="") if source is None else assess(source.state, source.now_ns())
 
     @property
-    def is_stable(self) -> bool:
-        """Whether the cluster is stable, so that no displayed duration needs updating every second.
-
-        A cluster is stable if all connections work and it has been healthy for at least a minute. The one-minute
-        minimum is waived if the start of the healthy period is unknown. A cluster with a leader but `UNKNOWN` health
-        counts as healthy.
-        """
-        health = self.latest_health
-        now_ns = self.end_ns
-        is_healthy = health.level is Health.HEALTHY or (health.level is Health.UNKNOWN and health.has_leader is True)
-        if not is_healthy or connection_summary(self.latest, now_ns).level is not Health.HEALTHY:
-            return False
-        return health.since_ns is None or now_ns - health.since_ns >= _STABLE_AFTER_NS
+    def status_key(self) -> object:
+        """A value that changes with the latest health, roles and connections, but not with measurements or time."""
+        health = self.latest.health
+        members = [(member.id, member.role, member.reachability, member.label) for member in health.members.values()]
+        connections = [observer.connection.phase in RECEIVING for observer in self.latest.observers.values()]
+        return health.level, health.writes, health.leader, members, connections
 
 
 def _without_reports(state: ClusterState, at_ns: int) -> ClusterState:

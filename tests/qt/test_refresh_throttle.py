@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.model.event import MonitorSuspended
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.qt import refresh_throttle as throttle_module
-from helios_desktop.qt.refresh_throttle import FRAME_MS, MAX_DEFERRED, RefreshThrottle
+from helios_desktop.qt.refresh_throttle import FRAME_MS, RefreshThrottle
 
 FRAME = Observation("node1", 1, 1, Kind.FRAME, "{}")
 SLEPT = (inferred("monitor_suspended", "", MonitorSuspended(1, 2), tick(2), tick(1)),)
@@ -21,12 +21,13 @@ SLEPT = (inferred("monitor_suspended", "", MonitorSuspended(1, 2), tick(2), tick
 class ThrottleStage:
     """A window with one panel that counts how often it is refreshed."""
 
-    def __init__(self, qtbot: QtBot, can_wait: Callable[[], bool] = lambda: False) -> None:
+    def __init__(self, qtbot: QtBot) -> None:
         self.window = QWidget()
         qtbot.addWidget(self.window)
         self.panel = QWidget()
         QVBoxLayout(self.window).addWidget(self.panel)
-        self.throttle = RefreshThrottle(self.window, can_wait)
+        self.status: object = None
+        self.throttle = RefreshThrottle(self.window, lambda: self.status)
         self.count = 0
         self.throttle.add(self.panel, self._refresh)
 
@@ -134,19 +135,19 @@ def test_panel_error_is_reported_and_isolated(
     assert errors == [StopIteration]
 
 
-def test_stable_cluster_batches_periodic_messages(qtbot: QtBot) -> None:
-    stage = ThrottleStage(qtbot, lambda: True)
-    notifications: list[bool] = []
+def test_periodic_message_waits_unless_status_changes(
+    qtbot: QtBot, stage: ThrottleStage, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    requests = []
     stage.show(qtbot)
-    stage.throttle.request_refresh = lambda: notifications.append(True)  # type: ignore[method-assign]
-    for _number in range(MAX_DEFERRED):
+    monkeypatch.setattr(stage.throttle, "request_refresh", lambda: requests.append(stage.status))
+
+    for status in (None, "degraded", "degraded", "healthy"):
+        stage.status = status
         stage.throttle.on_observation(FRAME, ())
-    assert not notifications
-    stage.throttle.on_observation(FRAME, ())
-    assert notifications == [True], "so many are not usual"
-    stage.throttle.refresh()
-    stage.throttle.on_observation(FRAME, SLEPT)
-    assert notifications == [True, True], "nor is such an event"
+        stage.throttle.refresh()
+
+    assert requests == ["degraded", "healthy"]
 
 
 def test_tick_causes_a_refresh_only_if_it_has_events(

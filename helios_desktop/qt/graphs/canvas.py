@@ -64,14 +64,10 @@ _NODE_LANES: Final = "node_lanes"
 _MAX_NODE_LANES: Final = 14
 _REDRAW_NS: Final = 900_000_000
 """Minimum redraw interval. Samples arrive once per second, so redrawing faster gains nothing."""
-_STABLE_REDRAW_NS: Final = 4_900_000_000
-"""Maximum redraw interval, roughly the time between a node's status messages."""
-_STABLE_STEPS: Final = 60
-"""Divisor that converts the visible time span to the redraw interval while the cluster is stable.
-
-For example, a 2 min range is redrawn every 2 s. The interval has a minimum (`_REDRAW_NS`) and a maximum
-(`_STABLE_REDRAW_NS`).
-"""
+_MAX_REDRAW_NS: Final = 4_900_000_000
+"""Redraw interval for long ranges and inactive windows, roughly the time between a node's status messages."""
+_REDRAWS_PER_RANGE: Final = 340
+"""Number of redraws while the graphs scroll by their width."""
 _MAX_PLOT_AGE_NS: Final = 30 * NS
 """Maximum interval between replots, even if the graph has scrolled by less than a pixel."""
 
@@ -133,6 +129,7 @@ class GraphCanvas(QWidget):
         self.flags: Sequence[TimeLabel] = ()
         self._drawn_ns = 0
         self._plotted_ns = 0
+        self._plotted_status: object = None
         self._is_stale = False
 
         # Layout
@@ -293,6 +290,11 @@ class GraphCanvas(QWidget):
         """Whether the visible range is still loading or waiting to be drawn."""
         return self._loader.is_loading or self._is_stale
 
+    def reload(self) -> None:
+        """Read the recorded samples again, after older history was added."""
+        self._loader.close()
+        self._show_source()
+
     def close_files(self) -> None:
         """Stop loading recorded samples, and close their journal or recording."""
         self._loader.close()
@@ -300,7 +302,7 @@ class GraphCanvas(QWidget):
     def refresh(self) -> None:
         """Redraw the graphs if they are out of date.
 
-        Redraws are throttled to about one per second, or fewer if the cluster is stable or the time range is long.
+        Redraws are throttled to about one per second, or fewer if the window is inactive or the time range is long.
         """
         view = self.view
         # Keep updating while the enlarged timeline hides the graphs: the top bar and exports use the range and data.
@@ -308,13 +310,12 @@ class GraphCanvas(QWidget):
         if not is_needed or view.source is None:
             return
 
-        period_ns = _REDRAW_NS
-        # Slow down only while the lag is unchanged, so that the graph agrees with the node cards.
-        if _lags(view.latest) == _lags(self.data.state):
-            steps = _STABLE_STEPS if view.is_stable else max(1, round(self.scale.width_px))
-            period_ns = max(period_ns, min(_STABLE_REDRAW_NS, self.scale.span_ns // steps))
+        period_ns = _MAX_REDRAW_NS
+        if self.isActiveWindow():
+            period_ns = max(_REDRAW_NS, min(self.scale.span_ns // _REDRAWS_PER_RANGE, _MAX_REDRAW_NS))
+        is_due = abs(view.end_ns - self._drawn_ns) >= period_ns or view.status_key != self._plotted_status
 
-        if self._is_stale or (view.is_present and abs(view.end_ns - self._drawn_ns) >= period_ns):
+        if self._is_stale or (view.is_present and is_due):
             if self._is_plot_current():
                 self._update_values(view.source)
             else:
@@ -451,12 +452,12 @@ class GraphCanvas(QWidget):
     def _is_plot_current(self) -> bool:
         """Return whether replotting can be skipped.
 
-        The cluster must be stable, with no role changes since the last plot. The plots must also have scrolled by less
+        Health and roles must be unchanged since the last plot. The plots must also have scrolled by less
         than a pixel, and be below their maximum age (`_MAX_PLOT_AGE_NS`).
         """
         view = self.view
         is_following = self.scale.until_ns >= self._drawn_ns
-        is_unchanged = view.is_stable and view.latest.role_spans == self.data.state.role_spans
+        is_unchanged = view.status_key == self._plotted_status and view.latest.role_spans == self.data.state.role_spans
         max_age_ns = min(self.scale.span_ns // max(1, self.scale.width_px), _MAX_PLOT_AGE_NS)
         return not self._is_stale and is_following and is_unchanged and 0 <= view.end_ns - self._plotted_ns < max_age_ns
 
@@ -479,6 +480,7 @@ class GraphCanvas(QWidget):
         view = self.view
         self._drawn_ns = view.end_ns
         self._plotted_ns = view.end_ns
+        self._plotted_status = view.status_key
 
         is_frozen = self._should_freeze_axis()
         if not is_frozen:

@@ -5,15 +5,18 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 import pyqtgraph as pg
-from PySide6.QtCore import QPointF, Qt, Signal
+from PySide6.QtCore import QPointF, Qt, QTimer, Signal
 from PySide6.QtWidgets import QApplication
 
+from helios_desktop.core.model.times import RangeS
 from helios_desktop.qt.style.theme import Theme
 from helios_protocol.timestamps import NS, EpochNs
 
 _WHEEL_STEP: Final = 120
 _MAX_STEPS: Final = 50
 """Maximum wheel steps per event. Devices may report arbitrary deltas, which could overflow the zoom factor."""
+_MIN_SPAN_S: Final = 1.0
+_MAX_SPAN_S: Final = 1e10
 
 
 class MouseOverlay(pg.ViewBox):
@@ -27,10 +30,15 @@ class MouseOverlay(pg.ViewBox):
     """Emitted with the clicked point, in scene coordinates."""
     double_clicked = Signal()
     selected = Signal(float, float)
+    """Emitted with a time range in epoch seconds. Wheel and drag events that arrive together make one change."""
+    hovered = Signal(QPointF)
+    """Emitted with the last of the cursor positions that arrive together, in scene coordinates."""
 
     def __init__(self) -> None:
         super().__init__(enableMenu=False, defaultPadding=0, invertY=True)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         self.setZValue(1)
+        self._pending_range_s: RangeS | None = None
+        self._pending_hover: QPointF | None = None
         self._lines: list[Any] = [pg.InfiniteLine(), pg.InfiniteLine()]  # cursor and selected time
         self._selection: Any = pg.LinearRegionItem(movable=False, pen=pg.mkPen(None))
         self._selection.setOpacity(0.2)
@@ -76,7 +84,7 @@ class MouseOverlay(pg.ViewBox):
     def mouseDragEvent(self, event: Any, axis: int | None = None) -> None:
         """Select a time range, or pan if the drag started on the time axis."""
         event.accept()
-        start_s, end_s = self.viewRange()[0]  # type: ignore[no-untyped-call]  # pyqtgraph has no types
+        start_s, end_s = self._range_s
         press = event.buttonDownScenePos()
         pointer = event.scenePos()
         pressed_s = self._seconds_at(press)
@@ -85,8 +93,7 @@ class MouseOverlay(pg.ViewBox):
         self._selection.setVisible(axis is None and not event.isFinish())
 
         if axis is not None:
-            last_s = self._seconds_at(event.lastScenePos())
-            self.selected.emit(start_s + last_s - at_s, end_s + last_s - at_s)
+            self._pan((event.lastScenePos().x() - pointer.x()) / self.width())
         elif event.isFinish():
             if abs(pointer.x() - press.x()) < QApplication.startDragDistance():
                 self.clicked.emit(press)
@@ -95,13 +102,45 @@ class MouseOverlay(pg.ViewBox):
 
     def wheelEvent(self, event: Any, axis: int | None = None) -> None:
         """Zoom around the cursor, or pan on horizontal scrolling."""
-        start_s, end_s = self.viewRange()[0]  # type: ignore[no-untyped-call]  # pyqtgraph has no types
+        event.accept()
         steps = max(-_MAX_STEPS, min(event.delta() / _WHEEL_STEP, _MAX_STEPS))
         if event.orientation() is Qt.Orientation.Horizontal:
-            shift_s = -steps * (end_s - start_s) / 10
-            self.selected.emit(start_s + shift_s, end_s + shift_s)
+            self._pan(-steps / 10)
         elif steps:
-            at_s = self._seconds_at(event.scenePos())
-            factor = 0.8**steps
-            self.selected.emit(at_s - (at_s - start_s) * factor, at_s + (end_s - at_s) * factor)
-        event.accept()
+            self._zoom(0.8**steps, (event.scenePos().x() - self.x()) / self.width())
+
+    def hover(self, at: QPointF | None) -> None:
+        """Schedule `hovered` for a point in scene coordinates. None cancels it."""
+        self._pending_hover = None if at is None else QPointF(at)
+        QTimer.singleShot(0, self, self._flush)
+
+    @property
+    def _range_s(self) -> RangeS:
+        start_s, end_s = self._pending_range_s or self.viewRange()[0]  # type: ignore[no-untyped-call]  # pyqtgraph has no types
+        return start_s, end_s
+
+    def _pan(self, widths: float) -> None:
+        start_s, end_s = self._range_s
+        shift_s = widths * (end_s - start_s)
+        self._select_later(start_s + shift_s, end_s + shift_s)
+
+    def _zoom(self, factor: float, anchor: float) -> None:
+        """Scale the range around `anchor`, which is 0 at the left edge and 1 at the right."""
+        start_s, end_s = self._range_s
+        anchor_s = start_s + anchor * (end_s - start_s)
+        span_s = max(_MIN_SPAN_S, min(factor * (end_s - start_s), _MAX_SPAN_S))
+        self._select_later(anchor_s - anchor * span_s, anchor_s + (1 - anchor) * span_s)
+
+    def _select_later(self, start_s: float, end_s: float) -> None:
+        self._pending_range_s = start_s, end_s
+        QTimer.singleShot(0, self, self._flush)  # runs after the queued input, and before the next paint
+
+    def _flush(self) -> None:
+        range_s = self._pending_range_s
+        at = self._pending_hover
+        self._pending_range_s = None
+        self._pending_hover = None
+        if range_s is not None:
+            self.selected.emit(*range_s)
+        if at is not None:
+            self.hovered.emit(at)

@@ -22,6 +22,7 @@ from helios_system.tasks import Tasks
 _REACH_PX: Final = 4
 _MAX_TIP_ROWS: Final = 5
 _POINTER_STEPS: Final = 100
+_GESTURE_PAUSE_MS: Final = 200
 
 
 class GraphsPanel(GraphCanvas):
@@ -36,6 +37,8 @@ class GraphsPanel(GraphCanvas):
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__(view, settings, tasks)
         self.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
+        self.gesture = QTimer(self, singleShot=True, interval=_GESTURE_PAUSE_MS)
+        """Active while the user zooms or pans with the mouse. It times out when the gesture pauses."""
 
     def point(self, at_ns: EpochNs | None) -> None:
         """Move the cursor line and legend values to `at_ns`. Pass None to show the selected or latest values."""
@@ -66,17 +69,19 @@ class GraphsPanel(GraphCanvas):
         if self.stack is None:
             self.stack = GraphStack(self)
             box = self.stack.box
-            box.scene().sigMouseMoved.connect(partial(self._hover, box))
+            box.scene().sigMouseMoved.connect(box.hover)
+            box.hovered.connect(partial(self._hover, box))
             box.clicked.connect(partial(self._click, box))
             box.double_clicked.connect(self.view.navigator.reset_zoom)
-            box.selected.connect(self.range.select)
+            box.selected.connect(self._select_range)
             self.stack.viewport().installEventFilter(self)
             self.stack.lower()  # let the menus receive mouse events
             self.redraw()
 
     def eventFilter(self, _watched: QObject, event: QEvent) -> bool:
         """Clear the hover state when the cursor leaves the plots, and flush pending redraws before input events."""
-        if event.type() is QEvent.Type.Leave:
+        if event.type() is QEvent.Type.Leave and self.stack is not None:
+            self.stack.box.hover(None)
             self._point_at(None)
             self.setToolTip("")
         elif event.isInputEvent() and self._is_stale:
@@ -99,6 +104,11 @@ class GraphsPanel(GraphCanvas):
     def graph_at(self, at: QPointF) -> GraphRow | None:
         """Return the graph at the y position of `at` (in panel coordinates), or None if there is none."""
         return next((layout.graph for layout in self.drawn if layout.area.top() <= at.y() < layout.area.bottom()), None)
+
+    def _select_range(self, start_s: float, end_s: float) -> None:
+        self.gesture.start()
+        self.range.select(start_s, end_s)
+        self.refresh()
 
     def _hover(self, box: Any, at: QPointF) -> None:
         self._is_hovered = True

@@ -14,7 +14,7 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.qt import user
-from tests.support.qt.graphs import ensure_drawn, pixel_at_time
+from tests.support.qt.graphs import ensure_drawn, pixel_at_time, stack
 from tests.support.qt.steps import wait_for_selection
 from tests.support.recordings import advance_cluster
 from tests.support.waiting import until
@@ -83,11 +83,10 @@ async def test_metrics_show_rate_until_stale(window: MainWindow, live: FakeClust
 
 
 @pytest.mark.slow
-async def test_lag_stays_current_in_stable_cluster(window: MainWindow, live: FakeCluster) -> None:
-    """The listed lag matches the node state, even though a stable cluster's graphs are rarely redrawn."""
+async def test_lag_stays_current_between_redraws(window: MainWindow, live: FakeCluster) -> None:
+    """The listed lag matches the node state, even if the graphs are not redrawn."""
     report_metrics(live, 70)
     window.throttle.refresh()
-    assert window.view.is_stable
 
     live.now_s += 2
     live.status("node2", commit=104_218)
@@ -401,3 +400,24 @@ async def test_stale_rate_shows_age(window: MainWindow, live: FakeCluster) -> No
     QApplication.sendPostedEvents()
 
     assert row_text(window, "errors") == "errors, 62, +1.5 /s, 25 s ago, add graph"
+
+
+async def test_wheel_burst_is_one_frame_and_list_waits(window: MainWindow, live: FakeCluster) -> None:
+    report_metrics(live, 70)
+    window.throttle.refresh()
+    charts = ensure_drawn(window.panels.charts)
+    await until(lambda: not charts.is_loading)
+    span_ns = charts.scale.span_ns
+    spans_ns = []
+    charts.updated.connect(lambda: spans_ns.append(charts.scale.span_ns))
+
+    def shows_past_values() -> bool:
+        return any("Values at" in row.title for row in window.panels.graph_list.rows)
+
+    plots = stack(charts).viewport()
+    for notch in range(4):
+        user.turn_wheel(plots, 1, is_last=notch == 3)
+
+    assert spans_ns == [pytest.approx(span_ns * 0.8**4)]
+    assert not shows_past_values()
+    await until(shows_past_values)

@@ -295,12 +295,14 @@ async def test_no_claims_while_faults_are_unreadable(window: MainWindow) -> None
 
 
 @pytest.mark.slow
-async def test_lost_gateway_of_a_healthy_cluster_counts_its_seconds(window: MainWindow, minute: FakeCluster) -> None:
+async def test_lost_gateway_of_a_healthy_cluster_appears_at_once(window: MainWindow, minute: FakeCluster) -> None:
     advance_cluster(minute, 10)
-    assert window.view.is_stable
+    before = window.view.status_key
+    advance_cluster(minute, 10)
+    assert window.view.status_key == before
     minute.phase("node3", Phase.BACKOFF, Cause.TIMEOUT)
     assert window.view.health.headline == "Healthy"
-    assert window.view.is_stable is False
+    assert window.view.status_key != before
 
 
 @pytest.mark.slow

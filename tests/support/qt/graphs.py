@@ -36,6 +36,8 @@ def run(fake: FakeCluster, seconds: int, p99_ms: float = 4.0) -> None:
 def ensure_drawn(panel: GraphsPanel) -> GraphsPanel:
     """Load pyqtgraph, process the panel's pending events, and return the panel."""
     panel.load_pyqtgraph()
+    assert panel.stack is not None
+    QApplication.sendPostedEvents(panel.stack.box)
     QApplication.sendPostedEvents(panel)
     return panel
 

@@ -67,6 +67,7 @@ def point(widget: QWidget, at: QPoint | None = None) -> None:
     """Move the cursor over a widget."""
     place = _place(widget, at)
     QTest.mouseMove(widget.window().windowHandle(), place)
+    QApplication.sendPostedEvents()
 
 
 def leave(widget: QWidget) -> None:
@@ -79,12 +80,14 @@ def double_click(widget: QWidget, at: QPoint | None = None) -> None:
     QTest.mouseDClick(widget.window().windowHandle(), LEFT, NO_MODIFIER, place)
 
 
-def turn_wheel(widget: QWidget, notches: int, at: QPoint | None = None) -> None:
-    """Scroll the mouse wheel over a widget. Positive `notches` scroll up."""
+def turn_wheel(widget: QWidget, notches: int, at: QPoint | None = None, *, is_last: bool = True) -> None:
+    """Scroll the mouse wheel over a widget. Positive `notches` scroll up. `is_last` ends a burst of events."""
     place = QPointF(widget.rect().center() if at is None else at)
     turn = QPoint(0, 120 * notches)
     defaults = Qt.MouseButton.NoButton, NO_MODIFIER, Qt.ScrollPhase.NoScrollPhase
     QApplication.sendEvent(widget, QWheelEvent(place, widget.mapToGlobal(place), QPoint(), turn, *defaults, False))
+    if is_last:
+        QApplication.sendPostedEvents()
 
 
 def click_row(view: QAbstractItemView, index: QModelIndex, button: Qt.MouseButton = LEFT) -> None:
