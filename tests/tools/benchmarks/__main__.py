@@ -23,10 +23,10 @@ from tests.tools.benchmarks import (
     idle,
     many_metrics,
     performance,
-    recording,
     results,
     start,
     window,
+    zoom,
 )
 from tests.tools.benchmarks.figure import Figure
 from tests.tools.benchmarks.formatting import COLUMNS, cells, verdict
@@ -57,9 +57,9 @@ BENCHMARKS: Final = {
     "slow-client": Benchmark(gateway.loss),
     "busy-window": Benchmark(window.measure),
     "start": Benchmark(start.measure),
+    "zoom": Benchmark(zoom.measure),
     "idle": Benchmark(idle.measure),
     "memory-growth": Benchmark(hours.measure, is_long=True),
-    "open-week": Benchmark(recording.measure, is_long=True),
     "disk-per-day": Benchmark(day.measure),
     "one-cluster": Benchmark(clusters.measure_one, ("etcd", "Prometheus")),
     "hundred-clusters": Benchmark(clusters.measure_many, ("etcd",)),
@@ -68,7 +68,7 @@ BENCHMARKS: Final = {
     "many-metrics": Benchmark(many_metrics.measure),
     "bad-week": Benchmark(bad_week.measure, is_long=True),
 }
-LINE: Final = "{:<17}  {:<53}  {:<26}  {:<28}  {:<22}  {}"
+LINE: Final = "{:<48}  {:<26}  {:<40}  {}"
 
 
 def _require_programs(names: list[str]) -> None:
@@ -106,7 +106,7 @@ def main() -> int:
     for name in names:
         measurements[name] = BENCHMARKS[name].measure(False)
         for figure in measurements[name]:
-            print(LINE.format(*cells(name, figure)).rstrip(), flush=True)
+            print(LINE.format(*cells(figure)).rstrip(), flush=True)
         if options.save:
             results.save({name: results.measured_now(measurements[name])})
             performance.write()

@@ -163,12 +163,12 @@ async def record(path: Path, source: str, hours: float) -> None:
 
 
 def measure(is_tiny: bool) -> list[Figure]:
-    """Return each source's journal size, extrapolated to a full day."""
+    """Return the largest journal size of any source, extrapolated to a full day."""
     hours = 0.01 if is_tiny else HOURS
-    figures = []
+    sizes = []
     for source in SOURCES:
         with tempfile.TemporaryDirectory() as folder:
             path = Path(folder) / "day.journal"
             asyncio.run(record(path, source, hours))
-            figures.append(Figure(f"a day of {source}", path.stat().st_size / 1e6 * 24 / hours, "MB", most=50))
-    return figures
+            sizes.append(path.stat().st_size)
+    return [Figure("A day of three stable nodes on disk", max(sizes) / 1e6 * 24 / hours, "MB", most=50)]

@@ -1,7 +1,5 @@
 """A benchmark result and its target."""
 
-from math import inf
-
 from msgspec import Struct
 
 
@@ -13,13 +11,12 @@ class Peer(Struct, frozen=True):
 
 
 class Figure(Struct, frozen=True, omit_defaults=True):
-    """A measurement with an optional target, `most` or `least`. With a `peer`, the target is a ratio to its value."""
+    """A measurement with an optional target, `most`. With a `peer`, the target is a ratio to its value."""
 
     measure: str
     value: float
     unit: str
     most: float | None = None
-    least: float | None = None
     peer: Peer | None = None
 
     @property
@@ -28,24 +25,6 @@ class Figure(Struct, frozen=True, omit_defaults=True):
         return self.value if self.peer is None else self.value / self.peer.value
 
     @property
-    def share(self) -> float | None:
-        """The fraction of the budget used, or None without a target. Above 1, the target is missed."""
-        if self.most is not None:
-            if self.most:
-                return max(0.0, self.judged) / self.most
-            if self.judged > 0:
-                return inf
-            return 0.0
-        if self.least is not None:
-            return self.least / self.judged if self.judged > 0 else inf
-        return None
-
-    @property
     def is_met(self) -> bool | None:
         """Whether the target is met, or None without a target."""
-        return None if self.share is None else self.share <= 1
-
-
-def spaced(number: float) -> str:
-    """Format a number as an integer with spaces as thousands separators, as in the docs."""
-    return f"{number:,.0f}".replace(",", " ")
+        return None if self.most is None else self.judged <= self.most

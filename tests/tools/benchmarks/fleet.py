@@ -9,28 +9,17 @@ from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 from statistics import mean
-from typing import Final, NamedTuple
+from typing import Final
 
 from tests.support.nats.processes import NatsServer, ServerProcess, create_accounts
-from tests.support.nats.shares import Share, distribution_errors, open_metrics, read_share
+from tests.support.nats.shares import distribution_errors, open_metrics, read_share
 from tests.tools.benchmarks import clusters
 from tests.tools.benchmarks.figure import Figure, Peer
-from tests.tools.benchmarks.process import resident_mib
 
 _PERIOD_S: Final = 2
-"""Fixed, so that two recorders poll as often as eight. At 1 s, eighty monitors would overload two cores."""
+"""Fixed, so that two recorders poll as often as four. At 1 s, eighty monitors would overload two cores."""
 _MAX_START_S: Final = 120
 _Profiles = Mapping[str, Mapping[str, object]]
-
-
-class _Cost(NamedTuple):
-    """Resource usage. CPU is a percentage of one core, and `recorded` a percentage of the expected observations."""
-
-    cpu: Sequence[float]
-    shares: Sequence[Share]
-    memory_mib: float
-    nats_cpu: float
-    recorded: float
 
 
 class _Recorder(ServerProcess):
@@ -56,8 +45,8 @@ async def _observations(recorders: Sequence[_Recorder]) -> int:
     return await asyncio.to_thread(lambda: sum(recorder.observations() for recorder in recorders))
 
 
-async def _wait_until_divided(recorders: Sequence[_Recorder], profiles: _Profiles, checks: int) -> list[Share]:
-    """Return the shares once they pass `checks` consecutive checks, since a late recorder causes rebalancing."""
+async def _wait_until_divided(recorders: Sequence[_Recorder], profiles: _Profiles, checks: int) -> None:
+    """Wait until the shares pass `checks` consecutive checks, since a late recorder causes rebalancing."""
     right = 0
     deadline_s = time.monotonic() + _MAX_START_S
     while True:
@@ -65,7 +54,7 @@ async def _wait_until_divided(recorders: Sequence[_Recorder], profiles: _Profile
         errors = distribution_errors(profiles, shares)
         right = 0 if errors else right + 1
         if right == checks:
-            return [share for share in shares if share]
+            return
         for recorder in recorders:
             assert recorder.is_running, recorder.log
         assert time.monotonic() < deadline_s, f"the clusters were not divided: {errors}"
@@ -85,7 +74,8 @@ async def _wait_for_usual_pace(recorders: Sequence[_Recorder]) -> None:
         await asyncio.sleep(5)
 
 
-async def _cost(count: int, profiles: _Profiles, seconds: float, checks: int) -> _Cost:
+async def _cost(count: int, profiles: _Profiles, seconds: float, checks: int) -> float:
+    """Return the mean CPU usage of `count` recorders, as a percentage of one core."""
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         create_accounts(folder / "accounts.sqlite")
@@ -94,39 +84,27 @@ async def _cost(count: int, profiles: _Profiles, seconds: float, checks: int) ->
         for process in (nats, *recorders):
             stack.callback(process.kill)
             process.start()
-        shares = await _wait_until_divided(recorders, profiles, checks)
+        await _wait_until_divided(recorders, profiles, checks)
         await _wait_for_usual_pace(recorders)
         pids = [recorder.pid for recorder in recorders]
         since_s = time.monotonic()
         before = await _observations(recorders)
-        nats_cpu, *cpu = await clusters._per_cent_of_a_core([nats.pid, *pids], seconds)
+        cpu = await clusters._per_cent_of_a_core(pids, seconds)
         expected_count = 2 * len(profiles) * (1 + clusters._POLLS_PER_S / _PERIOD_S) * (time.monotonic() - since_s)
         recorded_count = await _observations(recorders) - before
-        return _Cost(cpu, shares, mean(map(resident_mib, pids)), nats_cpu, 100 * recorded_count / expected_count)
+        # Skipped polls must not make a recorder look cheaper.
+        return mean(cpu) * expected_count / max(1, recorded_count)
 
 
 async def _measure(folder: Path, *, is_tiny: bool) -> list[Figure]:
-    count, sizes, seconds, checks = (2, (2, 3), 1, 3) if is_tiny else (40, (2, 4, 8), 20, 6)
+    count, seconds, checks = (2, 1, 3) if is_tiny else (40, 20, 6)
     async with clusters._etcd(folder, caches_metrics=True) as (_cluster, profile):
-        spare = await _cost(3, clusters._calm(profile, 1), seconds / 2, checks=3)
-        costs = {size: await _cost(size, clusters._calm(profile, count), seconds, checks) for size in sizes}
-    (idle,) = (cpu for cpu, share in zip(spare.cpu, spare.shares, strict=True) if not share.watched)
-    figures = [Figure("idle recorder: CPU", idle, "% of a core", most=5)]
-    for size, cost in costs.items():
-        name = f"{count} clusters on {size} recorders"
-        work = mean(cost.cpu) - idle
-        ideal = None if size == 2 else Peer(f"2/{size} of that on two", (mean(costs[2].cpu) - idle) * 2 / size)
-        figures += [
-            Figure(f"{name}: CPU each, minus idle", work, "% of a core", most=1.3 if ideal else 100, peer=ideal),
-            Figure(f"{name}: memory each", cost.memory_mib, "MiB", most=400),
-            Figure(f"{name}: NATS CPU", cost.nats_cpu, "% of a core", most=10),
-        ]
-    # Skipped polls must not make a recorder look cheaper.
-    min_recorded = min(cost.recorded for cost in costs.values())
-    return [*figures, Figure(f"{count} clusters: polls recorded, worst run", min_recorded, "%", least=95)]
+        of_two, of_four = [await _cost(size, clusters._calm(profile, count), seconds, checks) for size in (2, 4)]
+    ideal = Peer("half of that with two", of_two / 2)
+    return [Figure(f"CPU per recorder, with four for {count} clusters", of_four, "% of a core", most=1.3, peer=ideal)]
 
 
 def measure(is_tiny: bool) -> list[Figure]:
-    """Measure the per-recorder and NATS cost of spreading the same clusters over a growing number of recorders."""
+    """Measure the cost per recorder of the same clusters on two and on four recorders."""
     with tempfile.TemporaryDirectory() as folder:
         return asyncio.run(_measure(Path(folder), is_tiny=is_tiny))

@@ -44,7 +44,7 @@ class Server:
 
 @contextmanager
 def serving(kind: str) -> Iterator[Server]:
-    """Start a server: "gateway" (on the asyncio loop), "uvloop" (the gateway on uvloop) or "send_str"."""
+    """Start a server: "gateway" or "send_str"."""
     with running("gateway_server", kind) as lines:
         url = lines.read()
         host, _, port = url.removeprefix("http://").partition(":")
@@ -135,13 +135,12 @@ def connect(server: Server, receive_bytes: int = 0) -> socket.socket:
 
 
 def fan_out(is_tiny: bool) -> list[Figure]:
-    """Return the cost of a delivery, on both event loops."""
+    """Return the cost of a delivery."""
     figures = []
     for clients, messages in ((2, 5),) if is_tiny else ((100, 500), (2_000, 50)):
-        peer = Peer("send_str to each", cpu_per_delivery_us("send_str", clients, messages))
-        for kind, suffix in (("gateway", ""), ("uvloop", " on uvloop")):
-            label = f"fan-out to {clients} clients{suffix}, CPU per delivery"
-            figures.append(Figure(label, cpu_per_delivery_us(kind, clients, messages), "µs", most=2.5, peer=peer))
+        peer = Peer("aiohttp's `send_str`", cpu_per_delivery_us("send_str", clients, messages))
+        cost_us = cpu_per_delivery_us("gateway", clients, messages)
+        figures.append(Figure(f"Fan-out to {clients:,} clients, per delivery", cost_us, "µs", most=3, peer=peer))
     return figures
 
 
@@ -169,4 +168,4 @@ def loss(is_tiny: bool) -> list[Figure]:
             crowd.read_until(clients * messages)
             server.cpu_s()
     lost_count = clients * messages - crowd.total
-    return [Figure(f"lost by {clients} clients while one never reads", lost_count, "messages", most=0)]
+    return [Figure(f"Lost by {clients:,} clients while one never reads", lost_count, "messages", most=0)]

@@ -1,4 +1,4 @@
-"""Server process for the gateway benchmarks: the gateway on either event loop, or a plain aiohttp baseline.
+"""Server process for the gateway benchmarks: the gateway, or a plain aiohttp baseline.
 
 It reads one command per line from stdin and replies on stdout: `burst N` publishes N messages at once; `pace N T S`
 publishes N messages every T seconds for S seconds; `cpu` reports the process's user and system time in seconds.
@@ -10,7 +10,6 @@ import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
-import uvloop
 from aiohttp import web
 
 from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts
@@ -105,5 +104,4 @@ async def main() -> None:
 
 
 if __name__ == "__main__":
-    with asyncio.Runner(loop_factory=uvloop.new_event_loop if sys.argv[1] == "uvloop" else None) as runner:
-        runner.run(main())
+    asyncio.run(main())

@@ -1,72 +1,58 @@
-"""Measure the idle GUI's resource usage with a healthy cluster, a cluster with one node down, and the demo.
-
-Each full-size window runs in its own process and records. The gateway is a separate process, except in the demo.
-"""
+"""Measure the CPU usage of idle windows that record three nodes. All run at once, each in its own process."""
 
 import asyncio
-import json
-import os
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
-from functools import partial
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final
+from unittest.mock import patch
 
+from PySide6.QtWidgets import QWidget
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.demo.fault_client import DemoClient
-from tests.tools.benchmarks.figure import Figure
+from helios_desktop.plugins import register_plugins
+from helios_desktop.qt.app.window_host import WindowHost
+from helios_desktop.qt.graphs import time_range
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.support.waiting import until
+from tests.tools.benchmarks.figure import Figure, Peer
+from tests.tools.benchmarks.process import cpu_s, running
+from tests.tools.benchmarks.whole_program import measure_program
 
 SECONDS: Final = 30
-SETTLED_S: Final = 70
-"""Warm-up time. For the first minute, the window redraws the cluster's healthy duration every second."""
-SCREEN: Final = {"name": "idle", "x": 0, "y": 0, "width": 1440, "height": 900, "logicalDpi": 96, "dpr": 1}
-
-WINDOW: Final = """
-import os, sys, time
-from helios_desktop.core.system.process import tune
-tune()
-from helios_desktop.cli.commands.window import load_window
-load_window()
-from PySide6.QtCore import QTimer
-from helios_desktop.qt.app import startup
-from functools import partial
-from helios_desktop.cli.main import main
-from helios_desktop.qt.graphs import time_range
-
-# The usual range of the graphs. In the first five minutes it is shorter, and they move faster.
-time_range._STEPS_S = ()
-
-settled_s, seconds, *arguments = sys.argv[1:]
-
-def opened(window):
-    def measure():
-        begun, spent = time.monotonic(), time.process_time()
-        def report():
-            print((time.process_time() - spent) / (time.monotonic() - begun), flush=True)
-            window.close()
-        QTimer.singleShot(int(seconds) * 1000, report)
-    QTimer.singleShot(int(settled_s) * 1000, measure)
-
-startup.run = partial(startup.run, opened=opened)
-sys.exit(main(arguments))
-"""
 
 
 def measure(is_tiny: bool) -> list[Figure]:
-    """Measure each scenario's CPU usage over `SECONDS`, as a percentage of one core."""
-    times_s = (0, 1) if is_tiny else (SETTLED_S, SECONDS)
-    with _served_cluster() as healthy, _served_cluster() as degraded, ThreadPoolExecutor() as pool:
+    """Measure each window for `SECONDS`, after a warm-up of the same length."""
+    seconds = 2 if is_tiny else SECONDS
+    with _served_cluster() as healthy, _served_cluster() as degraded, ExitStack() as stack:
+        windows = []
+        for addresses, focus in ((healthy, "active"), (degraded, "active"), (degraded, "inactive")):
+            folder = stack.enter_context(tempfile.TemporaryDirectory())
+            windows.append(stack.enter_context(running("idle", folder, ",".join(addresses), focus)))
+        layouts = [window.read().split() for window in windows]
+        windows.append(stack.enter_context(running("bare_window", *layouts[0])))
+        assert windows[-1].read() == "ready"
         asyncio.run(DemoClient(degraded[0], "admin", "admin123").fault({"fault": "stop", "node": "node3"}))
-        sources = [[",".join(addresses), "--user", "admin"] for addresses in (healthy, degraded)]
-        sources.append(["--demo", "--seed", "7"])
-        healthy_share, degraded_share, demo_share = pool.map(partial(_share, *times_s), sources)
+
+        time.sleep(seconds)
+        before_s = {window.pid: cpu_s(window.pid) for window in windows}
+        time.sleep(seconds)
+        well, down, inactive, bare = (100 * (cpu_s(pid) - used_s) / seconds for pid, used_s in before_s.items())
+
+    peer = Peer("a bare window", bare)
     return [
-        Figure("idle, healthy cluster", healthy_share * 100, "% of a core", most=3),
-        Figure("idle, with one node down", degraded_share * 100, "% of a core", most=3),
-        Figure("idle, demo including simulation", demo_share * 100, "% of a core", most=5),
+        Figure("Idle, active window, healthy", well, "% of a core", most=4, peer=peer),
+        Figure("Idle, active window, a node down", down, "% of a core", most=4, peer=peer),
+        Figure("Idle, inactive window, a node down", inactive, "% of a core", most=2.5, peer=peer),
     ]
 
 
@@ -83,23 +69,23 @@ def _served_cluster() -> Iterator[list[str]]:
             server.terminate()
 
 
-def _share(settled_s: int, seconds: int, arguments: Sequence[str]) -> float:
-    """Run the GUI with these arguments and return its CPU usage as a fraction of one core."""
-    with tempfile.TemporaryDirectory() as folder:
-        screens = Path(folder, "screens.json")
-        screens.write_text(json.dumps({"screens": [SCREEN]}))
-        environment = {
-            "HELIOS_PASSWORD": "admin123",
-            "XDG_DATA_HOME": folder,
-            "XDG_CONFIG_HOME": folder,
-            "QT_QPA_PLATFORM": f"offscreen:configfile={screens}",
-        }
-        process = subprocess.run(
-            [sys.executable, "-c", WINDOW, str(settled_s), str(seconds), *arguments],
-            env=os.environ | environment,
-            capture_output=True,
-            text=True,
-            timeout=300,
-            check=True,
-        )
-    return float(process.stdout)
+async def _idle(window: MainWindow, host: WindowHost) -> None:
+    """Print the arguments for an equivalent bare window, and wait to be killed."""
+    addresses, focus = sys.argv[2:]
+    charts = window.panels.charts
+    window.resize(1440, 900)
+    await host.connect(ClusterConfig("Idle", parse_addresses(addresses), Credentials("admin", "admin123")))
+    await until(lambda: bool(charts.drawn) and all(graph.lines for graph in charts.graphs))
+
+    other_window = QWidget()
+    if focus == "inactive":
+        other_window.show()
+    await until(lambda: window.isActiveWindow() == (focus == "active"))
+    print(window.width(), window.height(), *(len(graph.lines) for graph in charts.graphs), flush=True)
+    await asyncio.Event().wait()
+
+
+if __name__ == "__main__":
+    register_plugins()
+    with patch.object(time_range, "_STEPS_S", ()):  # show five minutes from the start
+        measure_program(Path(sys.argv[1]), DemoOptions(), _idle)

@@ -1,6 +1,6 @@
 """Measure a monitor's memory usage when its gateway has many custom metrics.
 
-Run as a script, it prints its memory usage in MiB halfway through the messages and at the end.
+Run as a script, it prints its memory usage in MiB at the end.
 """
 
 import asyncio
@@ -39,13 +39,8 @@ PERIODS: Final = 1_440
 def measure(is_tiny: bool) -> list[Figure]:
     """Run a process with 10 metrics, and one with 1 000."""
     periods = str(4 if is_tiny else PERIODS)
-    (_half, few_mib), (half_mib, many_mib) = (
-        map(float, output("many_metrics", count, periods).split()) for count in ("10", "1000")
-    )
-    return [
-        Figure("1 000 custom metrics: memory", many_mib, "MiB", most=2, peer=Peer("10 metrics", few_mib)),
-        Figure("1 000 custom metrics: growth in the second hour", (many_mib / half_mib - 1) * 100, "%", most=10),
-    ]
+    few_mib, many_mib = (float(output("many_metrics", count, periods)) for count in ("10", "1000"))
+    return [Figure("Memory with 1,000 metrics per message", many_mib, "MiB", most=2, peer=Peer("10 metrics", few_mib))]
 
 
 def _period(number: int, metrics: int) -> list[Observation]:
@@ -63,7 +58,7 @@ def _period(number: int, metrics: int) -> list[Observation]:
     return [*(Observation("node1", 1, at_ns, Kind.FRAME, text) for text in frames), *ticks]
 
 
-async def _print_sizes(folder: Path, metrics: int, periods: int) -> None:
+async def _print_size(folder: Path, metrics: int, periods: int) -> None:
     config = ClusterConfig("Benchmark", (parse_address("node1:8080"),), Credentials())
     appender = JournalAppender(folder / "a.journal", describe_run(config, START_NS))
     await appender.open()
@@ -74,8 +69,7 @@ async def _print_sizes(folder: Path, metrics: int, periods: int) -> None:
         monitor.feed.on_relayed(_period(number, metrics))
         if number % 20 == 0:
             await monitor.flush_recording()
-        if number in {periods // 2, periods}:
-            print(own_mib())
+    print(own_mib())
     assert await monitor.close_recording() == 0
 
 
@@ -83,4 +77,4 @@ if __name__ == "__main__":
     register_plugins()
     tune()
     with tempfile.TemporaryDirectory() as temporary:
-        asyncio.run(_print_sizes(Path(temporary), int(sys.argv[1]), int(sys.argv[2])))
+        asyncio.run(_print_size(Path(temporary), int(sys.argv[1]), int(sys.argv[2])))

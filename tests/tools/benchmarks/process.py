@@ -14,7 +14,8 @@ ROOT: Final = Path(__file__).parents[3]
 class Lines:
     """A line-based channel to a subprocess."""
 
-    def __init__(self, to: IO[str], of: IO[str]) -> None:
+    def __init__(self, pid: int, to: IO[str], of: IO[str]) -> None:
+        self.pid = pid
         self._to = to
         self._of = of
 
@@ -39,7 +40,7 @@ def running(module: str, *arguments: str) -> Iterator[Lines]:
         assert process.stdin is not None
         assert process.stdout is not None
         try:
-            yield Lines(process.stdin, process.stdout)
+            yield Lines(process.pid, process.stdin, process.stdout)
         finally:
             process.kill()
 

@@ -64,8 +64,6 @@ painted = Painted()
 arguments = sys.argv[1:]
 
 def is_complete(window):
-    if not arguments:
-        return True
     panels = window.panels
     has_graphs = any(placed.graph.lines for placed in panels.charts.drawn)
     return has_graphs and panels.timeline.model.rowCount()
@@ -103,14 +101,9 @@ def measure(is_tiny: bool) -> list[Figure]:
         live.append(first_status)
     peer = Peer("a bare window", statistics.median(bare))
     return [
-        Figure("process start to first paint", statistics.median(first), "s", most=1.6, peer=peer),
-        Figure("process start to the demo's graphs and rows", statistics.median(live), "s", most=5.2, peer=peer),
+        Figure("Start to first paint", statistics.median(first), "s", most=1.6, peer=peer),
+        Figure("Start to the demo's graphs and rows", statistics.median(live), "s", most=4.5, peer=peer),
     ]
-
-
-def first_paint_s(*arguments: str) -> float:
-    """Return the seconds from the start of the process until the window has painted everything."""
-    return _start(OURS, *arguments)[1]
 
 
 def _start(program: str, *arguments: str) -> list[float]:

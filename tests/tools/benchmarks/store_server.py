@@ -1,7 +1,7 @@
 """Server process for `busy-window`: one WebSocket that sends messages at a given rate.
 
 It uses neither product code nor aiohttp, so that it is never the bottleneck. It prints its port to stdout.
-`go N RATE` on stdin sends N messages of mixed types at RATE per second, then prints `sent` and the elapsed seconds.
+`go N RATE` on stdin sends N messages of mixed types at RATE per second.
 """
 
 import base64
@@ -84,7 +84,6 @@ def main() -> None:
             shake_hands(connection)
             connection.sendall(frame(spec_message(0)))
             for line in sys.stdin:
-                request_s = time.monotonic()
                 count, rate = (int(word) for word in line.removeprefix("go ").split())
                 at_once = rate // SENDS_A_SECOND
                 chunks = [
@@ -95,7 +94,6 @@ def main() -> None:
                 for number, chunk in enumerate(chunks):
                     time.sleep(max(0.0, start_s + number / SENDS_A_SECOND - time.monotonic()))
                     connection.sendall(chunk)
-                print(f"sent {time.monotonic() - request_s:.3f}", flush=True)
 
 
 if __name__ == "__main__":

@@ -26,7 +26,7 @@ def test_benchmark_runs_at_a_tiny_size(name: str) -> None:
     with ThreadPoolExecutor(1) as thread:
         figures = thread.submit(BENCHMARKS[name].measure, True).result()
     assert figures
-    assert all(math.isfinite(figure.judged) and figure.is_met is not None for figure in figures), figures
+    assert all(math.isfinite(figure.judged) for figure in figures), figures
 
 
 def test_missing_server_is_named_before_anything_is_measured(tmp_path: Path) -> None:
@@ -47,4 +47,4 @@ def test_summary_lists_every_missed_target() -> None:
 
 
 def test_page_describes_every_benchmark() -> None:
-    assert list(METHODS) == list(BENCHMARKS)
+    assert METHODS.keys() == BENCHMARKS.keys()

@@ -1,4 +1,4 @@
-"""The journals for `bad-week` and `open-week`: a week of three Helios nodes, with two bad nights."""
+"""The journals for `bad-week`: a week of three Helios nodes, with two bad nights."""
 
 import asyncio
 import shutil
@@ -27,8 +27,8 @@ def hour_length_s(*, is_tiny: bool) -> int:
 def week_journals(scratch: Path, *, is_tiny: bool) -> Path:
     """Record the journals unless recent ones exist, and return their folder. Tiny journals go into `scratch`.
 
-    `calm` has five calm days. `night` adds two days that end with the night of elections, and `crashed night` is the
-    same without a clean exit. `week` adds a final calm hour. `calm hour` and `bad hour` have one hour each.
+    `crashed night` ends with the night of elections, without a clean exit. `week` adds a final calm hour.
+    `elections` has 90 minutes of elections.
     """
     folder = scratch / "journals" if is_tiny else ROOT / "build" / f"bad-week-{FOLD_VERSION}"
     marker = folder / "complete"
@@ -47,16 +47,11 @@ def _record_all(folder: Path, hour_s: int) -> None:
         moods = [mood for mood, hours in periods for _hour in range(hours)]
         _record_run(folder / name, moods, now_s - hours_ago * hour_s, hour_s)
 
-    record("calm", [("calm", 119)], hours_ago=48)
-
-    shutil.copy(folder / "calm", folder / "night")
-    record("night", [("calm", 15), ("errors", 8), ("calm", 16), ("elections", 8)], hours_ago=1)
-    _simulate_crash(shutil.copyfile(folder / "night", folder / "crashed night"))
-
-    shutil.copy(folder / "night", folder / "week")
+    record("week", [("calm", 119)], hours_ago=48)
+    record("week", [("calm", 15), ("errors", 8), ("calm", 16), ("elections", 8)], hours_ago=1)
+    _simulate_crash(shutil.copyfile(folder / "week", folder / "crashed night"))
     record("week", [("calm", 1)])
-    record("calm hour", [("calm", 1)])
-    record("bad hour", [("elections", 1)])
+    asyncio.run(record_days(folder / "elections", now_s, round(1.5 * hour_s), lambda _second: "elections"))
 
 
 def _record_run(path: Path, moods: Sequence[ClusterActivity], end_s: int, hour_s: int) -> None:

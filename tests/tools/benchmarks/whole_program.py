@@ -1,4 +1,4 @@
-"""The full GUI application with isolated files, as measured by `window_client.py` and `hours_client.py`."""
+"""The full GUI application with isolated files, for benchmarks that run inside its process."""
 
 import json
 from collections.abc import Awaitable, Callable

@@ -1,0 +1,80 @@
+"""Measure the CPU time of a frame while zooming the graphs of five nodes at 1920×1080."""
+
+import asyncio
+import json
+import sys
+import tempfile
+import time
+from functools import partial
+from pathlib import Path
+from statistics import median
+
+from PySide6.QtCore import QPoint, QPointF, Qt, QTimer
+from PySide6.QtGui import QWheelEvent
+from PySide6.QtWidgets import QApplication, QWidget
+
+from helios_desktop.demo.demo_cluster import DemoOptions
+from helios_desktop.plugins import register_plugins
+from helios_desktop.qt.app.window_host import WindowHost
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.support.qt.graphs import stack
+from tests.support.waiting import until
+from tests.tools.benchmarks.bare_window import BareWindow
+from tests.tools.benchmarks.figure import Figure, Peer
+from tests.tools.benchmarks.process import output
+from tests.tools.benchmarks.whole_program import measure_program
+
+
+def measure(is_tiny: bool) -> list[Figure]:
+    """Return the medians of interleaved rounds."""
+    rounds = json.loads(output("zoom", "1" if is_tiny else "7"))
+    bare_ms, one_ms, eight_ms = map(median, zip(*rounds, strict=True))
+    return [
+        Figure("Zoom frame, five nodes at 1920×1080", one_ms, "ms", most=5, peer=Peer("a bare window", bare_ms)),
+        Figure("Frame after eight wheel events", eight_ms, "ms", most=1.8, peer=Peer("after one", one_ms)),
+    ]
+
+
+def _frame_ms(plots: QWidget, angle: int, events: int) -> float:
+    at = QPointF(plots.rect().center())
+    state = Qt.MouseButton.NoButton, Qt.KeyboardModifier.NoModifier, Qt.ScrollPhase.NoScrollPhase
+    started_s = time.thread_time()
+    for _event in range(events):
+        QApplication.sendEvent(
+            plots, QWheelEvent(at, plots.mapToGlobal(at), QPoint(), QPoint(0, angle // events), *state, False)
+        )
+    for _turn in range(8):  # layouts and paints post further events
+        QApplication.sendPostedEvents()
+    return 1_000 * (time.thread_time() - started_s)
+
+
+async def _gesture_ms(plots: QWidget, events: int) -> float:
+    """Return the median frame time of zooming in and out. The frames run outside this task, like real input."""
+    result = asyncio.Future[float]()
+    angles = [120, 120, -120, -120] * 2
+    QTimer.singleShot(0, lambda: result.set_result(median(_frame_ms(plots, angle, events) for angle in angles)))
+    return await result
+
+
+async def _run_rounds(window: MainWindow, host: WindowHost, rounds: int) -> list[list[float]]:
+    charts = window.panels.charts
+    window.resize(1920, 1080)
+    await host.start_demo()
+    await until(lambda: bool(charts.drawn and window.panels.timeline.page.rows))
+
+    plots = stack(charts).viewport()
+    bare = BareWindow(plots.size(), [len(graph.lines) for graph in charts.graphs])
+    await until(bare.view.windowHandle().isExposed)
+    gestures = (bare.view.viewport(), 1), (plots, 1), (plots, 8)
+    costs_ms = [[await _gesture_ms(*gesture) for gesture in gestures] for _round in range(rounds)]
+    assert charts.range.selected, "the wheel did not zoom"
+    bare.view.close()
+    return costs_ms
+
+
+if __name__ == "__main__":
+    register_plugins()
+    with tempfile.TemporaryDirectory() as folder:
+        sys.exit(
+            measure_program(Path(folder), DemoOptions(nodes=5, seed=7), partial(_run_rounds, rounds=int(sys.argv[1])))
+        )
