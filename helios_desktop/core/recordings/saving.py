@@ -92,7 +92,12 @@ def save(
 
 
 def concatenate(
-    sources: Sequence[Path], target: Path, now_ns: EpochNs, progress: Callable[[float], None] = lambda _done: None
+    sources: Sequence[Path],
+    target: Path,
+    now_ns: EpochNs,
+    progress: Callable[[float], None] = lambda _done: None,
+    *,
+    is_ordered: bool = False,
 ) -> Manifest:
     """Join parts of one cluster's history into a new recording, and return its manifest. This blocks.
 
@@ -101,6 +106,7 @@ def concatenate(
         target: The file to write. It appears only when it is complete.
         now_ns: The current time, for the manifest.
         progress: Called on the calling thread with the fraction completed (0 to 1).
+        is_ordered: Whether to keep the order of `sources`.
 
     Raises:
         NothingRecordedError: The sources have no data.
@@ -112,9 +118,10 @@ def concatenate(
         slices = [(reader, time_slice) for reader in readers for time_slice in all_slices(reader)]
         if not slices:
             raise NothingRecordedError("Nothing to save: the fetched parts have no data.")
-        # After a clock change, only the recorder's sequence numbers give the correct order.
-        was_clock_set = any(time_slice.run.clock_change_ns is not None for _reader, time_slice in slices)
-        slices.sort(key=lambda found: found[1].first_seq if was_clock_set else found[1].first_ns)
+        if not is_ordered:
+            # After the clock was set back, only the recorder's sequence numbers give the correct order.
+            was_set_back = any((time_slice.run.clock_change_ns or 0) < 0 for _reader, time_slice in slices)
+            slices.sort(key=lambda found: found[1].first_seq if was_set_back else found[1].first_ns)
         work = Progress(_size([time_slice for _reader, time_slice in slices]), progress)
         new = stack.enter_context(new_recording(target))
         copied: list[tuple[JournalReader, CopyPart]] = []
@@ -137,7 +144,7 @@ def join_downloads(
 
     The sources must be in a temporary folder, which also receives an intermediate file.
     """
-    joined = sources[0].with_suffix(".joined")
+    joined = sources[0].with_name("concatenated")
     concatenate(sources, joined, now_ns, progress)
     with opened(joined) as reader:
         has_handover = any(starmap(is_handover, pairwise(all_slices(reader))))

@@ -55,6 +55,7 @@ MAX_RECORDING_BYTES: Final = 1024**3
 CLOSE_TIMEOUT_S: Final = 1.0
 """Time to wait for the server's Close frame. The Go gateway does not send one on shutdown."""
 MAX_MESSAGE_BYTES: Final = 16 * 1024 * 1024
+PARTIAL_HISTORY: Final = "The history may be incomplete, because NATS or another recorder did not respond."
 TOO_BIG: Final = f"more than {size_text(MAX_MESSAGE_BYTES)}"
 
 _MAX_BODY_BYTES: Final = 64 * 1024
@@ -480,7 +481,7 @@ async def open_download(endpoint: Endpoint, warn: Callable[[str], None]) -> Asyn
         if gateway.recorder_clusters is not None:
             warn(gateway.recorder_clusters.notice)
         if gateway.has_partial_download:
-            warn("The history may be incomplete, because NATS or another recorder did not respond. Try again later.")
+            warn(f"{PARTIAL_HISTORY} Try again later.")
     finally:
         await gateway.close()
 

@@ -20,7 +20,13 @@ from helios_desktop.core.model.observation import (
     Phase,
     connection_observation,
 )
-from helios_desktop.core.sources.helios.client import CLOSE_TIMEOUT_S, TOO_BIG, GatewayClient, RestResponse
+from helios_desktop.core.sources.helios.client import (
+    CLOSE_TIMEOUT_S,
+    PARTIAL_HISTORY,
+    TOO_BIG,
+    GatewayClient,
+    RestResponse,
+)
 from helios_desktop.core.sources.helios.codec import split_frame
 from helios_desktop.core.sources.helios.connection import Connection
 from helios_desktop.core.sources.helios.effects import (
@@ -295,7 +301,15 @@ class HeliosSession:
         """
         if self._running is None:
             raise CallError(Failure(Cause.UNREACHABLE, "not connected"))
-        return await self._running.gateway.download_recording(self._connection.token, since_ns, until_ns, path)
+
+        gateway = self._running.gateway
+        gateway.has_partial_download = False
+        has_data = await gateway.download_recording(self._connection.token, since_ns, until_ns, path)
+        if gateway.has_partial_download:
+            if not has_data:  # the range must stay marked as not fetched
+                raise CallError(Failure(Cause.SERVER_ERROR, PARTIAL_HISTORY))
+            _log.warning("%s: %s", self._name, PARTIAL_HISTORY)
+        return has_data
 
     def reconnect_now(self) -> None:
         """Connect immediately, even during backoff or after a failure that stopped retries, such as a wrong password.

@@ -365,7 +365,7 @@ def _join(own: Sequence[_RecordedSpan], stored: Sequence[_RecordedSpan], target:
                     save(part.path, path, created_ns, since_ns=part.since_ns, until_ns=part.until_ns)
                     paths.append(path)
             if paths:
-                concatenate(paths, target, created_ns)
+                concatenate(paths, target, created_ns, is_ordered=True)
     except RecordingError as error:
         if not stored:
             raise
