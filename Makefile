@@ -4,7 +4,6 @@ PYTHON ?= python3
 export PYTHON
 VENV = .venv
 BIN = $(VENV)/bin
-UV = build/uv/bin/uv
 # The tests start the application hundreds of times, so always cache bytecode, regardless of the shell's setting.
 export PYTHONDONTWRITEBYTECODE =
 
@@ -23,8 +22,7 @@ cluster: ## start a real Raft cluster of three PySyncObj nodes; try ARGS=--help
 
 fleet: export PATH := $(PATH):$(or $(HELIOS_NATS),$(CURDIR)/build/nats/usr/sbin):/usr/sbin
 fleet: ## start NATS, three recorders and four simulated clusters; try ARGS=--help
-	@packaging/make-venv.sh cluster $(VENV)
-	@packaging/make-venv.sh server $(VENV)
+	@packaging/make-venv.sh fleet $(VENV)
 	@command -v nats-server >/dev/null || packaging/get-servers.sh nats || true
 	@exec $(BIN)/python server/examples/recorder_fleet.py $(ARGS)
 
@@ -32,7 +30,7 @@ server: ## install both programs without Qt, for a headless server
 	@packaging/make-venv.sh server $(VENV)
 	@echo "helios-desktop and helios-gateway are in $(abspath $(BIN))"
 
-test: ## run the quick tests, in about four minutes on two cores; ARGS are passed to pytest
+test: ## run the quick tests, in about two minutes on two cores; ARGS are passed to pytest
 	@packaging/make-venv.sh test $(VENV)
 	$(BIN)/pytest $(ARGS)
 
@@ -73,20 +71,12 @@ bench: ## run the benchmarks of docs/reference/performance.md; try ARGS=--help
 package: ## build wheel, archive, .deb and .rpm in dist/
 	@packaging/make-packages.sh
 
-$(UV):
-	$(PYTHON) -m venv build/uv
-	build/uv/bin/python -m pip install --quiet uv
-
-# Keep the package index URL out of the lock files.
-COMPILE = $(UV) pip compile $(UPGRADE) --quiet --universal --generate-hashes --custom-compile-command "make lock" --no-annotate \
-	--no-emit-index-url --no-emit-find-links --python-version 3.11
+# uv.lock and pylock.toml would contain the package index's URL. helios_packaging/lock.py reads the "# via" comments.
 UPGRADE = --upgrade
-# requirements.lock pins the versions, and constrains the other lock files.
-lock: $(UV) ## update the locked versions of all packages; UPGRADE= keeps existing pins where possible
-	$(COMPILE) --all-extras --group build pyproject.toml -o requirements.lock
-	$(COMPILE) --constraint requirements.lock --extra test --group build pyproject.toml -o packaging/test.lock
-	$(COMPILE) --constraint requirements.lock --extra etcd --extra nats --extra uvloop --group build pyproject.toml -o packaging/app.lock
-	$(COMPILE) --constraint requirements.lock --group package -o packaging/tools.lock
+lock: ## update the locked versions of all packages; UPGRADE= keeps existing pins where possible
+	PYTHONPATH=packaging $(PYTHON) -m helios_packaging.installers pip compile $(UPGRADE) --quiet --universal --generate-hashes \
+		--python-version 3.11 --custom-compile-command "make lock" \
+		--all-extras --group build --group package --group setup pyproject.toml -o requirements.lock
 
 clean: ## delete .venv and all build output
 	rm -rf .venv build dist .mypy_cache .pytest_cache .ruff_cache .hypothesis

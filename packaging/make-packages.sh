@@ -15,13 +15,15 @@ quietly() { "$@" >>"$log" 2>&1 || fail "$doing: $(tail -n 1 "$log") (details in 
 PYTHONPATH=packaging "${PYTHON:-python3}" -m helios_packaging.system_check package >/dev/null
 
 # Use a separate environment to keep test dependencies out of the packages. Byte-compiling is left to PyInstaller.
+locked() { PYTHONPATH=packaging "${PYTHON:-python3}" -m helios_packaging.lock "$@" etcd nats uvloop build package; }
+locked >"$work/requirements.txt"
 stamp=$work/venv/.locked
-wanted=$(cat packaging/app.lock packaging/tools.lock | cksum)
+wanted=$(cksum <"$work/requirements.txt")
 if [ "$(cat "$stamp" 2>/dev/null)" != "$wanted" ]; then
     step "Setting up $work/venv"
     rm -rf "$work/venv"
     quietly "${PYTHON:-python3}" -m venv "$work/venv"
-    quietly "$work/venv/bin/python" -m pip install --no-compile --require-hashes --no-deps -r packaging/app.lock -r packaging/tools.lock
+    quietly "$work/venv/bin/python" -m pip install --no-compile --require-hashes --no-deps -r "$work/requirements.txt"
     # Remove the Qt plugins for other platforms, and the theme plugin that would pull in much of GTK.
     (
         cd "$work"/venv/lib/python3*/site-packages/PySide6/Qt
@@ -79,7 +81,7 @@ if command -v micromamba >/dev/null; then
         # PEP 600: pip asks this module which wheels it can install.
         echo 'def manylinux_compatible(major, minor, _machine): return (major, minor) <= (2, 28)' \
             >"$cli/python/lib/python3.13/site-packages/_manylinux.py"
-        sed -f packaging/without-qt.sed packaging/app.lock packaging/tools.lock >"$cli/lock"
+        locked --no-gui >"$cli/lock"
         quietly "$cli/python/bin/python" -m pip install --no-compile --only-binary :all: --require-hashes --no-deps -r "$cli/lock"
         echo "$wanted" >"$cli/.locked"
     fi

@@ -187,7 +187,8 @@ def _no_automatic_collection(request: pytest.FixtureRequest) -> None:
 
 @pytest.fixture(autouse=True)
 def _no_stray_windows(request: pytest.FixtureRequest) -> Iterator[None]:
-    if "qapp" not in request.fixturenames:
+    """Watch for stray windows, only in CI: the event filter runs Python code for every Qt event."""
+    if "qapp" not in request.fixturenames or not os.environ.get("CI"):
         yield
         return
 

@@ -5,6 +5,7 @@ Without `--tier`, pytest runs the quick tier, or both tiers if paths are given.
 """
 
 import os
+import random
 import re
 from collections.abc import Generator, Iterable
 from pathlib import Path
@@ -34,10 +35,10 @@ def _tier(config: pytest.Config) -> str:
 
 
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
-    """Use no workers for individual files. Otherwise use one per core plus one, since many tests mostly wait."""
+    """Use no workers for individual files. Otherwise use one per core, plus one for slow tests, which often wait."""
     if all(".py" in argument for argument in config.args):
         return 0
-    return min((os.cpu_count() or 1) + 1, _MAX_WORKERS)
+    return min((os.cpu_count() or 1) + (_tier(config) != "quick"), _MAX_WORKERS)
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
@@ -48,8 +49,22 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     ) or None
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(
+    collector: pytest.Collector,
+) -> Generator[None, pytest.CollectReport, pytest.CollectReport]:
+    """Let each worker import the modules in its own order, so that only one of them compiles each module."""
+    report = yield
+    if isinstance(collector, pytest.Dir) and (worker := os.environ.get("PYTEST_XDIST_WORKER")):
+        random.Random(worker).shuffle(report.result)
+    return report
+
+
+@pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Deselect the other tier."""
+    """Restore the order of the modules, and deselect the other tier."""
+    if "PYTEST_XDIST_WORKER" in os.environ:
+        items.sort(key=lambda item: item.path)
     if _tier(config) == "all":
         return
     tiers: dict[str, list[pytest.Item]] = {"quick": [], "slow": []}

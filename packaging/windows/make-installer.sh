@@ -24,8 +24,9 @@ windows_python() {
 
 step "Python for Windows, with the wheel of $version"
 rm -rf "$python" "$work/files" "$work/wheel"
-quietly uv build --wheel --build-constraints packaging/app.lock --out-dir "$work/wheel"
-quietly packaging/windows/install-python.sh "$python" --require-hashes -r packaging/app.lock -r packaging/tools.lock
+PYTHONPATH=packaging "${PYTHON:-python3}" -m helios_packaging.lock etcd nats build package >"$work/requirements.txt"
+quietly uv build --wheel --build-constraints requirements.lock --out-dir "$work/wheel"
+quietly packaging/windows/install-python.sh "$python" --require-hashes -r "$work/requirements.txt"
 quietly packaging/windows/install-python.sh "$python" "$work"/wheel/*.whl
 # Remove unused parts of Qt: the app is English-only, renders without OpenGL, and uses Python for networking.
 rm -r "$python"/Lib/site-packages/PySide6/{translations,opengl32sw.dll,plugins/{generic,networkinformation,tls}}

@@ -418,7 +418,7 @@ def python_of_a_node(tmp_path: Path) -> Path:
     files = list((tmp_path / "node/lib").rglob("*"))
     assert sum(path.suffix == ".dist-info" for path in files) <= 20
     assert sum(path.stat().st_size for path in files) <= 25_000_000
-    (licence,) = (path for path in files if path.match("helios_gateway-*/licenses/LICENSE"))
+    (licence,) = (path for path in files if path.match("helios_node_gateway-*/licenses/LICENSE"))
     assert licence.read_bytes() == (ROOT / "LICENSE").read_bytes()
     return python
 

@@ -15,6 +15,7 @@ import pytest
 from helios_desktop.core.journal.schema import APPLICATION_ID
 from helios_packaging.__main__ import metainfo
 from helios_packaging.documents import bundled_distributions
+from helios_packaging.lock import select
 from tests.support.command_line import parse
 from tests.support.programs import find_program
 
@@ -49,9 +50,8 @@ def desktop() -> ConfigParser:
 
 def test_version_is_defined_in_one_place() -> None:
     version = re.compile(rf"(?<![\d.]){re.escape(project()['version'])}(?![\d.])")
-    # A locked dependency can have the same version by chance.
     packaging_files = (path for path in (ROOT / "packaging").rglob("*") if path.is_file())
-    files = [path for path in packaging_files if path.suffix not in (".pyc", ".lock")]
+    files = [path for path in packaging_files if path.suffix != ".pyc"]
     assert len(files) > 10
     assert [path.name for path in files if version.search(path.read_text())] == []
 
@@ -62,25 +62,12 @@ def test_each_program_has_its_own_script_for_pyinstaller() -> None:
         assert subprocess.check_output([sys.executable, script, "--help"], text=True).startswith(f"Usage: {name} ")
 
 
-def test_packages_use_the_tested_dependency_versions() -> None:
-    def pins(lock: Path) -> set[str]:
-        return set(re.findall(r"^\S+==[^\s;]+", lock.read_text(), re.MULTILINE))
-
-    tested_pins = pins(ROOT / "requirements.lock")
-    locks = ROOT / "packaging"
-    only_to_build = {"altgraph", "macholib", "nfpm", "pefile", "pyinstaller", "pyinstaller-hooks-contrib", "setuptools"}
-    assert pins(locks / "app.lock") < tested_pins
-    assert pins(locks / "test.lock") < tested_pins
-    assert {pin.partition("==")[0] for pin in pins(locks / "tools.lock") - tested_pins} <= only_to_build
-
-
 @pytest.mark.parametrize("library", ["grpclib", "h11", "h2", "protobuf"])
 def test_etcd_library_is_optional_but_packaged(library: str) -> None:
     assert not any(requirement.startswith(library) for requirement in project()["dependencies"])
 
     assert library in bundled_distributions()
-    for lock in ("app.lock", "test.lock"):
-        assert f"\n{library}==" in (ROOT / "packaging" / lock).read_text()
+    assert library in {pin.name for pin in select(["etcd"], has_gui=False)}
 
 
 def test_desktop_entry_is_valid() -> None:
