@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from helios_desktop.core.alerts.alert import Alert
+from helios_desktop.core.alerts.alert import Alert, AlertProblem
 from helios_desktop.core.alerts.channels import AlertChannel
 from helios_desktop.core.alerts.notification_log import (
     KEPT_ENTRIES,
@@ -19,6 +19,7 @@ from helios_desktop.core.alerts.notification_log import (
     with_delivery,
     with_end_number,
     with_resolution,
+    with_time_shift,
     with_update,
     with_vote,
 )
@@ -99,3 +100,59 @@ def test_due_entries_are_dropped_only_if_the_log_is_full() -> None:
     assert len(log) == MAX_ENTRIES
     assert dropped == 1
     assert active.active.id in log
+
+
+def test_colliding_ids_are_numbered() -> None:
+    log: NotificationLog = {}
+    for _alert in range(3):
+        entry = create_entry(log, BLIND, "prod", "")
+        log[entry.active.id] = entry
+    assert list(log) == ["prod-observer_lost-0", "prod-observer_lost-0-2", "prod-observer_lost-0-3"]
+
+
+def test_announcement_advances_once_occurrence_has_ended() -> None:
+    outage = AlertProblem("outage", 7)
+    entry = create_entry({}, BLIND, "prod", "")
+    assert entry.announcement(AlertProblem("slow")) == "slow"
+    assert entry.announcement(outage, taken={"outage 1"}) == "outage 1"
+
+    entry = with_update(entry, BLIND, 0, frozenset({"outage 1", "outage 2"}))
+    assert entry.announcement(outage) == "outage 2"
+    assert entry.announcement(outage, taken={"outage 2"}) == "outage 3"
+    assert replace(entry, over=frozenset({"outage 2"})).announcement(outage) == "outage 3"
+
+
+def test_hourly_reminder_keeps_highest_severity() -> None:
+    entry = create_entry({}, replace(BLIND, severity=Severity.CRITICAL), "prod", "")
+    assert with_update(entry, BLIND, REPEAT_NS - 1) == entry
+    assert with_update(entry, BLIND, REPEAT_NS).active == replace(entry.active, repeat=1)
+    assert with_update(entry, replace(BLIND, kind="incident"), REPEAT_NS) == entry
+
+
+def test_muted_resolution_is_due_only_after_delivered_alert() -> None:
+    entry = with_resolution(with_channels(create_entry({}, BLIND, "prod", ""), [WEBHOOK]), "Over.", 5)
+    resolution = replace(entry.active, text="Over.", until_ns=5)
+    assert entry.due_end(WEBHOOK) is None
+    assert with_delivery(entry, WEBHOOK, entry.active).due_end(WEBHOOK) == resolution
+    assert with_delivery(entry, WEBHOOK, resolution).due_end(WEBHOOK) is None
+
+
+def test_times_are_clamped_when_clock_is_set_back() -> None:
+    entry = create_entry({}, replace(BLIND, since_ns=10), "prod", "")
+    assert with_resolution(entry, "Over.", 5).resolved == replace(entry.active, text="Over.", until_ns=10)
+    assert [with_time_shift(entry, by_ns).active.since_ns for by_ns in (-4, -11)] == [6, 0]
+
+
+def test_merge_keeps_most_advanced_state() -> None:
+    entry = with_channels(create_entry({}, BLIND, "prod", ""), [WEBHOOK])
+    advanced = with_delivery(with_update(entry, BLIND, REPEAT_NS), WEBHOOK, entry.active)
+    advanced = replace(with_resolution(advanced, "Over.", 5), votes=1, end_number=2, over=frozenset({"slow"}))
+    assert merge_logs({"a": entry}, {"a": advanced, "b": entry}) == {"a": advanced, "b": entry}
+    assert merge_logs({"a": advanced, "b": entry}, {"a": entry}) == {"a": advanced, "b": entry}
+
+
+def test_merge_prefers_earliest_observed_end() -> None:
+    entry = create_entry({}, BLIND, "prod", "")
+    log = {"a": with_resolution(entry, "Over.", 5)}
+    assert merge_logs({"a": with_resolution(entry, "Over.", 6)}, log) == log
+    assert merge_logs({"a": with_resolution(entry, "Over.", 4, is_end_seen=False)}, log) == log

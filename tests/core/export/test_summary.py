@@ -11,16 +11,18 @@ from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan
 from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.exporter import ExportRequest, read_header
 from helios_desktop.core.export.formats import Format
+from helios_desktop.core.export.summary import build_summary, summary_caveats
 from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.health import ClusterHealth, Health
+from helios_desktop.core.model.health import ClusterHealth, Health, Writes
 from helios_desktop.core.model.incident import Certainty, EndReason, Incident, Outage
 from helios_desktop.core.model.member_report import ListedMember
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.times import TimeBounds
+from helios_desktop.core.timeline.range_summary import RangeSummary
 from helios_desktop.core.timeline.row import Query
 from helios_desktop.core.timeline.timeline import LiveUpdate
 from tests.support.incidents import incident_of
@@ -178,3 +180,63 @@ def test_without_any_leader_nothing_is_claimed() -> None:
     texts = live_opening(leaderships=())
     assert texts["Title"] == "No leader was reported"
     assert texts[IMPACT].startswith("Unknown")
+
+
+@pytest.mark.parametrize(
+    ("interruption", "text"),
+    [
+        (outage(100, 140), "Writes were stopped for 40 to 42 s, from about 08:01:40 until about 08:02:21."),
+        (outage(100, 100), "Writes may have paused for up to 2.0 s between 08:01:39 and 08:01:41."),
+        (
+            outage(100, 140, is_end_missed=True),
+            "Writes were stopped for at least 40 s, from about 08:01:40; no end was seen.",
+        ),
+    ],
+)
+def test_impact_gives_outage_times(interruption: Outage, text: str) -> None:
+    assert live_opening(incident("stopped", "node2", 90, 150, outages=(interruption,)))[IMPACT] == text
+
+
+def test_impact_mentions_unlisted_slow_and_later_periods() -> None:
+    stop = incident("stopped", "node2", 90, 250, outages=(outage(100, 140), outage(210, 220)))
+    texts = live_opening(replace(stop, unlisted_outages=2, slow_s=3), until_ns=ns(200))
+    assert texts[IMPACT].endswith(
+        "The recording lacks the times of 2 more interruptions. For a time, writes were slow. "
+        "This includes the part of an incident that is outside the range."
+    )
+
+
+@pytest.mark.parametrize(
+    ("until_s", "health", "text"),
+    [
+        (None, ClusterHealth(leader="node1"), "Not resolved at 08:10:00. node2 was down. node1 was leader."),
+        (None, ClusterHealth(leader="node2"), "Not resolved at 08:10:00. node2 was down."),
+        (120, ClusterHealth(has_leader=False), "No fault was seen after 08:02:00; there is no leader."),
+        (
+            120,
+            ClusterHealth(writes=Writes.WORKING, writes_text="Writes work."),
+            "No fault was seen after 08:02:00; the leader is unknown. Writes work.",
+        ),
+    ],
+)
+def test_final_state(until_s: int | None, health: ClusterHealth, text: str) -> None:
+    assert live_opening(incident("stopped", "node2", 60, until_s), health=health)["At the end"] == text
+
+
+@pytest.mark.parametrize(("count", "suffix"), [(5, ""), (6, " · and 1 more")])
+def test_five_notes_with_text_are_quoted(count: int, suffix: str) -> None:
+    notes = [new_note(text, ns(1), ns(1)) for text in ["", *"abcdef"[:count]]]
+    summary = build_summary(RangeSummary((ns(0), ns(9))), notes, UTC)
+    assert summary.paragraphs["Notes"] == f"08:00:01 a · 08:00:01 b · 08:00:01 c · 08:00:01 d · 08:00:01 e{suffix}"
+
+
+@pytest.mark.parametrize(("count", "text"), [(1, "Latency rose sharply once"), (2, "Latency rose sharply 2 times")])
+def test_latency_spikes_are_a_caveat(count: int, text: str) -> None:
+    assert list(summary_caveats(RangeSummary(latency_spikes=count))) == [text]
+
+
+def test_unanalyzed_recording_has_unknown_impact() -> None:
+    assert build_summary(RangeSummary(is_analyzed=False), [], UTC) == (
+        "The recording was not analyzed",
+        {IMPACT: "Unknown. To find out, run the command with --reanalyze."},
+    )
