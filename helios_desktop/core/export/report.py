@@ -158,7 +158,7 @@ def _template_values(
         for incident in incidents
     ]
     only_incident = incidents[0].incident if len(incidents) == 1 else None
-    is_open = history.is_open and (only_incident is None or only_incident.until_ns is None)
+    is_open = history.is_open and (only_incident is None or incidents[0].row.is_open)
 
     # The curves of all sections are filled in one pass over the samples.
     is_about_elections = any(_is_about_elections(description.incident) for description in descriptions)

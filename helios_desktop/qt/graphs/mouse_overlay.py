@@ -93,7 +93,7 @@ class MouseOverlay(pg.ViewBox):
         self._selection.setVisible(axis is None and not event.isFinish())
 
         if axis is not None:
-            self._pan((event.lastScenePos().x() - pointer.x()) / self.width())
+            self._pan((event.lastScenePos().x() - pointer.x()) / self.size().width())
         elif event.isFinish():
             if abs(pointer.x() - press.x()) < QApplication.startDragDistance():
                 self.clicked.emit(press)
@@ -107,7 +107,7 @@ class MouseOverlay(pg.ViewBox):
         if event.orientation() is Qt.Orientation.Horizontal:
             self._pan(-steps / 10)
         elif steps:
-            self._zoom(0.8**steps, (event.scenePos().x() - self.x()) / self.width())
+            self._zoom(0.8**steps, (event.scenePos().x() - self.x()) / self.size().width())
 
     def hover(self, at: QPointF | None) -> None:
         """Schedule `hovered` for a point in scene coordinates. None cancels it."""

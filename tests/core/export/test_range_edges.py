@@ -174,3 +174,4 @@ def test_report_about_incident_of_earlier_run(failing_runs: Path) -> None:
     page = report(failing_runs, about=incident.key)
     assert page.all("article") == []
     assert page.one("h1").text == "node2 was down for at least 4 s; no data for 44 s"
+    assert page.one("header").classes() == set()
