@@ -313,6 +313,7 @@ def test_usage_error_with_hint(line: str, message: str, capsys: pytest.CaptureFi
     assert message in capsys.readouterr().err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("option", ["--password", "--token"])
 @pytest.mark.parametrize("form", ["{option} hunter2", "{option}=hunter2", "{option} -hunter2", "{option}"])
 @pytest.mark.parametrize("command", ["", "tail ", "export --for 1 --out x "])

@@ -72,12 +72,14 @@ async def test_overview_shows_problem_of_participating_member() -> None:
     assert re.search(r"n1 +Leader +3 ", text)
 
 
+@pytest.mark.slow
 async def test_overview_explains_missing_metrics() -> None:
     text = await overview_of(*without_metrics().observations)
     assert text.count("No metrics from a, b and c. ") == 1
     assert "--metrics-port" in text
 
 
+@pytest.mark.slow
 async def test_first_write_is_printed() -> None:
     cluster = idle_cluster(3)
     cluster.run(10)

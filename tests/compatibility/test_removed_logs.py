@@ -87,6 +87,7 @@ async def test_reanalysis_refuses_imported_part(tmp_path: Path) -> None:
     assert await run(["incidents", "part.helios", "--reanalyze"]) == 0
 
 
+@pytest.mark.slow
 def test_repair_uses_only_live_data() -> None:
     copy = Path("copy.helios")
     rebuild(LIVE, copy, 0)

@@ -19,6 +19,7 @@ from helios_desktop.service.config.schema import Config, LogSettings, ServerSett
 from helios_desktop.service.service import GatewayService, SystemdNotifier
 from helios_gateway.http.health import STALL_TIMEOUT_S
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_system.log_levels import NOTICE
 from tests.service.running_service import Manager, running
 from tests.support.gateway import ping, receive_close
 from tests.support.systems import linux_systemd, posix_processes
@@ -134,7 +135,7 @@ async def test_reload_names_keys_that_need_a_restart(caplog: pytest.LogCaptureFi
         assert logging.getLogger().level == logging.ERROR
         item.result.append(Config(server=ServerSettings(port=9999, node="all")))
         item.service.reload()
-        assert logging.getLogger().level == logging.WARNING
+        assert logging.getLogger().level == NOTICE
         item.service.reload()
     warnings = [record.message for record in caplog.records if "restart helios-gateway" in record.message]
     # The first time only errors were to be logged.

@@ -76,6 +76,7 @@ def test_series_are_restored_from_many_checkpoints(capture: Path) -> None:
         assert restored_series.breaks_s.tolist() == series.breaks_s.tolist()
 
 
+@pytest.mark.slow
 @examples(40)
 @given(
     steps=st.lists(st.tuples(st.floats(0.1, 40), st.booleans(), st.sampled_from(["a", "b"])), max_size=60),

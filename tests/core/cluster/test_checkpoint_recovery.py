@@ -11,6 +11,7 @@ from tests.core.cluster.checkpoints import pack_checkpoint
 from tests.replays.lab.replay import RECORDINGS, read_run
 
 
+@pytest.mark.slow
 def test_etcd_health_survives_incompatible_fields() -> None:
     observations = read_run(RECORDINGS / "power-off-leader.json.xz").product
     start = len(observations) // 8

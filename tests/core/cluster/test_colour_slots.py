@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, restore, store
 from helios_desktop.core.cluster.checkpoint_recovery import restore_foreign
 from helios_desktop.core.cluster.health.role_spans import MAX_REMOVED
@@ -41,6 +43,7 @@ def test_colours_survive_changes_and_restarts() -> None:
     assert report_peers(driver, "added", "node0", "node1", "node3").items() > extended_slots.items()
 
 
+@pytest.mark.slow
 def test_replacements_get_distinct_colours() -> None:
     driver = ReducerDriver("a")
     original = report_peers(driver, "node3")

@@ -81,6 +81,7 @@ def test_tolerance_known_if_unknown_member_is_irrelevant() -> None:
     assert health.tolerance == 0
 
 
+@pytest.mark.slow
 def test_cluster_term_ignores_isolated_candidate() -> None:
     driver = monitored_driver(*THREE)
     since_s = driver.now_ns // NS

@@ -154,6 +154,7 @@ def test_stopped_node_can_restart_with_a_lower_commit_index() -> None:
     assert "commit_regressed" not in disputes(driver)
 
 
+@pytest.mark.slow
 def test_unobserved_restart_explains_a_lower_commit_index() -> None:
     driver = ReducerDriver("node2")
     driver.real_status("node2", commit=867, uptime="10s")
@@ -182,6 +183,7 @@ def test_commit_regression_without_restart_is_conflict() -> None:
     assert disputes(driver) == ["commit_regressed"]
 
 
+@pytest.mark.slow
 def test_term_regression_on_all_members_is_data_loss() -> None:
     driver = ReducerDriver(*THREE)
     report(driver, term=7)

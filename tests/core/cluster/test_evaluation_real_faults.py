@@ -24,6 +24,7 @@ def states(name: str) -> list[ClusterState]:
     return history
 
 
+@pytest.mark.slow
 def test_follower_packet_drop_is_incident_without_outage() -> None:
     during = states("follower_cut_off_by_dropped_packets")[17:47]
     assert {(item.health.level, item.health.writes) for item in during} == {(Health.DEGRADED, Writes.WORKING)}
@@ -37,6 +38,7 @@ def test_stall_after_a_snapshot_is_a_critical_incident() -> None:
     assert {(item.health.writes, len(item.open_incidents)) for item in during} == {(Writes.STOPPED, 1)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "since_s"), [("leader_killed_followers_report_late", 12), ("new_leader_not_yet_reconnected", 49)]
 )
@@ -44,6 +46,7 @@ def test_writes_before_stall_or_restart_are_ignored(name: str, since_s: int) -> 
     assert {state.health.writes for state in states(name)[since_s:]} <= {Writes.STOPPED, Writes.UNKNOWN}
 
 
+@pytest.mark.slow
 def test_killed_followers_last_responses_are_not_healthy() -> None:
     recording = read_recording(RECORDINGS / f"go-both-followers-killed{SUFFIX}")
     kill = recording.truth.faults[0]
@@ -51,6 +54,7 @@ def test_killed_followers_last_responses_are_not_healthy() -> None:
     assert {row.level for row in rows if kill.since + 2 < row.at < kill.until} == {"unknown", "critical"}
 
 
+@pytest.mark.slow
 def test_frozen_leader_is_dated_by_its_last_message() -> None:
     recording = read_recording(RECORDINGS / f"go-leader-frozen{SUFFIX}")
     (fault,) = recording.history().faults

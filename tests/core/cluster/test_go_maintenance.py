@@ -61,6 +61,7 @@ class Cluster(FakeGoCluster):
         return status
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("indices", "has_snapshot", "is_lost"), [(EMPTY, False, True), (EMPTY, True, False), (UNCOMMITTED, False, False)]
 )
@@ -74,6 +75,7 @@ def test_only_empty_log_is_data_loss(indices: dict[str, int], has_snapshot: bool
     assert ("data_lost" in cluster.causes) is is_lost
 
 
+@pytest.mark.slow
 def test_log_that_was_still_loading_is_not_lost() -> None:
     cluster = Cluster()
 
@@ -85,6 +87,7 @@ def test_log_that_was_still_loading_is_not_lost() -> None:
     assert not cluster.state.data_losses
 
 
+@pytest.mark.slow
 def test_empty_leader_is_cluster_loss() -> None:
     cluster = Cluster()
 
@@ -105,6 +108,7 @@ def test_own_index_outranks_stale_match_index() -> None:
         assert (LAG.current(cluster.context("node-1")) or 0) > 100_000
 
 
+@pytest.mark.slow
 def test_differing_lists_block_at_once_and_degrade_later() -> None:
     cluster = Cluster()
 
@@ -118,6 +122,7 @@ def test_differing_lists_block_at_once_and_degrade_later() -> None:
     assert cluster.state.health.headline == "The member lists differ"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_snapshot", [True, False])
 def test_stall_is_blamed_only_on_reported_snapshot(has_snapshot: bool) -> None:
     cluster = Cluster()
@@ -146,6 +151,7 @@ def test_leader_without_quorum_shows_values_while_it_reports() -> None:
     assert TERM.current(cluster.context("node-3")) is None
 
 
+@pytest.mark.slow
 def test_rebuild_is_no_crash_loop() -> None:
     """In this real recording, node-2 is restarted twice, and is then removed, wiped and added again."""
     driver = ReducerDriver()

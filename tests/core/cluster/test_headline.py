@@ -39,6 +39,7 @@ def test_silence_after_earlier_login_error_is_unresponsive() -> None:
     assert driver.state.health.tolerance is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("failed_s", "gone_s"), [(2, 2), (12, 5)])
 def test_loss_dated_by_disconnect_or_overdue_status(failed_s: int, gone_s: int) -> None:
     driver = three_node_driver()
@@ -78,6 +79,7 @@ def with_silent_nodes(size: int, monitored: int, silent: int, *, is_busy: bool =
     return driver
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("size", "monitored", "silent"), [(2, 2, 1), (3, 3, 1), (3, 2, 1), (4, 4, 1), (5, 5, 2), (5, 3, 2), (7, 7, 3)]
 )
@@ -87,11 +89,13 @@ def test_plain_cluster_without_spare_node_warns(size: int, monitored: int, silen
     assert health.tolerance is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("size", "monitored", "silent"), [(5, 5, 1), (5, 2, 1), (7, 7, 2)])
 def test_plain_cluster_that_may_have_a_spare_node_does_not_warn(size: int, monitored: int, silent: int) -> None:
     assert with_silent_nodes(size, monitored, silent).state.health.detail == "Writes work."
 
 
+@pytest.mark.slow
 def test_idle_plain_cluster_warns_only_with_quorum() -> None:
     assert with_silent_nodes(3, 3, 1, is_busy=False).state.health.detail.endswith("One more failure may stop writes.")
     assert "failure" not in with_silent_nodes(3, 3, 2, is_busy=False).state.health.detail

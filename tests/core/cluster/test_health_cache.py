@@ -141,6 +141,7 @@ def test_real_recording_matches_uncached(path: Path) -> None:
     share_skipped(recording.observations + recording.product if isinstance(recording, Stored) else recording)
 
 
+@pytest.mark.slow
 def test_clock_rollback_invalidates_cache() -> None:
     share_skipped(
         replace(observation, received_ns=observation.received_ns - 100 * NS)
@@ -250,6 +251,7 @@ def test_long_expired_contacts_keep_cache() -> None:
     assert health_cache.is_valid(driver.state)
 
 
+@pytest.mark.slow
 def test_unnamed_leader_matches_uncached() -> None:
     driver = ReducerDriver(*THREE[1:])
     for period in range(18):
@@ -277,6 +279,7 @@ def test_single_unusual_status_matches_uncached(odd: dict[str, Any], writes: int
     share_skipped(driver.observations)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("writes", [0, 50])
 def test_steady_statuses_keep_cache(writes: int) -> None:
     driver = ReducerDriver(*THREE)

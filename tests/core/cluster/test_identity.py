@@ -73,6 +73,7 @@ def test_missing_peers_are_inconclusive() -> None:
     assert not any(observer.other_cluster for observer in driver.state.observers.values())
 
 
+@pytest.mark.slow
 def test_redirected_tunnel_adds_row_but_no_election() -> None:
     driver = ReducerDriver(*"ab")
     for members in (THREE, STAGE):
@@ -87,6 +88,7 @@ def test_redirected_tunnel_adds_row_but_no_election() -> None:
     assert not {"peer_change", "fault"} & {row.type for row in rows_of(build_live_timeline(driver.observations))}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("was_real", [False, True])
 def test_switch_to_simulation_adds_row_but_no_alert(*, was_real: bool) -> None:
     driver = ReducerDriver("a", "b", "c")

@@ -35,6 +35,7 @@ def put(path: Path, checkpoint: bytes) -> None:
         assert connection.execute("UPDATE checkpoint SET state = ?", (checkpoint,)).rowcount
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("source", SOURCES)
 def test_consistent_checkpoint_keeps_its_conclusions(source: str) -> None:
     checkpoint = store(real(source)[1])

@@ -40,6 +40,7 @@ def send(driver: SpecDriver, messages: Iterable[Message]) -> SpecDriver:
     return driver
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("before", "digits"), [(0, 15), (0, 3), (1_700_000, 15)])
 def test_cumulative_spike_height_and_caption(before: int, digits: int) -> None:
     driver = send(SpecDriver(), server(before, digits))
@@ -51,6 +52,7 @@ def test_cumulative_spike_height_and_caption(before: int, digits: int) -> None:
     assert driver.latency(RPC, "avg").values.tolist() == [payload["avg_value_ms"] for payload in server(before, digits)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "messages",
     [
@@ -87,6 +89,7 @@ def test_go_gateway_windows_are_not_converted(captures: Path) -> None:
         assert set(driver.latency(RPC, "avg").values) == {stats["avg_value_ms"] for stats in messages}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("end", "count"), [(reconnect, 1500), (restart, 1500), (lambda _driver: None, 100)])
 def test_no_mean_spans_two_connections_or_processes(end: Callable[[SpecDriver], None], count: int) -> None:
     driver = SpecDriver()
@@ -97,6 +100,7 @@ def test_no_mean_spans_two_connections_or_processes(end: Callable[[SpecDriver], 
     assert set(driver.latency(RPC, "interval mean").values) == {2.125, 9.125}
 
 
+@pytest.mark.slow
 def test_non_cumulative_server_remembered_on_reconnect() -> None:
     driver = send(SpecDriver(), [message(100, 2.125, high=9), message(200, 2.125, high=8)])
     reconnect(driver)

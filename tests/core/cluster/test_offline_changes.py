@@ -47,6 +47,7 @@ def test_other_members_are_noted_as_soon_as_all_have_responded(driver: ReducerDr
     assert report(driver, "c", OTHERS) == ["unknown_members"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("gateway", "members", "term", "expected"),
     [("a", OTHERS, 5, "unknown_members"), ("a", THREE, 2, "cluster_reset"), ("b", (*THREE, "node4"), 5, "peer_change")],

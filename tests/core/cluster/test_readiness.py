@@ -36,6 +36,7 @@ def suspend(cluster: Cluster) -> None:
     cluster.now_ns += 20 * NS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("interrupt", [restart, elect, suspend])
 def test_interruption_restarts_period(interrupt: Callable[[Cluster], None]) -> None:
     cluster = Cluster()
@@ -60,6 +61,7 @@ def test_lost_connection_blocks_at_once() -> None:
     assert "No status from node5:8080." in cluster.readiness.blockers
 
 
+@pytest.mark.slow
 def test_node_that_left_blocks_until_it_rejoins() -> None:
     cluster = Cluster(FIVE)
 

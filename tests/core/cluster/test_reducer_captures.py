@@ -128,6 +128,7 @@ def changes(driver: ReducerDriver) -> list[tuple[str, object]]:
     return [(event.type, event.body) for event in driver.events if event.type not in ordinary]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_captured_scenario_state_and_events(captures: Path, name: str) -> None:
     expected = SCENARIOS[name]

@@ -95,6 +95,7 @@ def test_leader_that_reports_stepping_down_no_longer_leads() -> None:
     assert driver.state.health.leader is None
 
 
+@pytest.mark.slow
 def test_status_timeout_does_not_depose_the_leader() -> None:
     driver = three_node_driver()
     for second in range(0, 60, 5):

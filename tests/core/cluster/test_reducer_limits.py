@@ -44,6 +44,7 @@ def test_oversized_member_list_is_counted_and_ignored(*, is_real: bool) -> None:
     assert types(driver.frame("node1", "status", spec_status("node1", ["node2", "node3"], 3))) == []
 
 
+@pytest.mark.slow
 def test_added_members_do_not_exceed_the_limit() -> None:
     driver = ReducerDriver("node1")
     driver.frame("node1", "status", spec_status("node1", ["node2", "node3"]))
@@ -52,6 +53,7 @@ def test_added_members_do_not_exceed_the_limit() -> None:
     assert len(driver.state.members) == MAX_MEMBERS
 
 
+@pytest.mark.slow
 def test_role_history_of_many_removed_members_is_dropped() -> None:
     driver = ReducerDriver("node1")
     for begin in (0, 90, 180):

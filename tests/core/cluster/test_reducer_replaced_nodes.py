@@ -61,6 +61,7 @@ def alerts(driver: ReducerDriver) -> list[str]:
     return [condition.text.partition(":")[0] for condition in find_conditions(driver.state).conditions]
 
 
+@pytest.mark.slow
 def test_replaced_nodes_make_no_gap_and_no_warning_in_any_run() -> None:
     driver = replaced(watches_new=True)
     for _run in range(3):
@@ -84,6 +85,7 @@ def test_old_list_of_a_removed_node_is_no_other_cluster() -> None:
     assert {"unknown_members", "peer_change"}.isdisjoint(types(driver.events))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_restarted", [False, True])
 @pytest.mark.parametrize("are_off", [False, True])
 def test_monitoring_only_removed_nodes_is_gap_and_alert(is_restarted: bool, are_off: bool) -> None:

@@ -81,6 +81,7 @@ def step_down(driver: SpecDriver) -> None:
     driver.data |= {"state": "Follower", "leader": "node2", "term": 6}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("end", "kinds"), [(reconnect, "rpc_range gauge"), (restart, "rpc_range gauge"), (step_down, "rpc_range")]
 )
@@ -162,6 +163,7 @@ def test_each_label_set_has_own_series(messages: list[object]) -> None:
     assert values == {'open{code="200"}': {200}, 'open{code="500"}': {500}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("gap_s", [1, 8, 60])
 @pytest.mark.parametrize("was_leader", [True, False])
 def test_election_during_a_gap_has_no_exact_time(gap_s: int, was_leader: bool) -> None:
@@ -204,6 +206,7 @@ def test_membership_changes_are_named_in_the_order_of_time() -> None:
     assert "(node4 added, node4 removed)" in driver.state.open_incidents[0].sentence
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("empty", [{"peers": []}, {"peers": None}, {}])
 def test_peer_stays_removed_for_any_empty_list_encoding(empty: dict[str, Any]) -> None:
     driver = SpecDriver(peers=["node2"])

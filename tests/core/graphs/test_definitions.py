@@ -18,6 +18,7 @@ from tests.support.fakes import FakeCluster
 from tests.support.reducer_driver import ReducerDriver, three_node_driver
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", sorted(set(get_args(SeriesKind)) - {"rpc", "rpc_range", "peer", "sender", "delay"}))
 def test_each_kind_of_series_has_a_graph(kind: SeriesKind) -> None:
     live = FakeCluster()

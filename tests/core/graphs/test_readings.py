@@ -233,6 +233,7 @@ def test_sparkline_has_the_highest_value_while_it_is_current(visible: VisibleDat
     assert "".join("." if math.isnan(value) else f"{value:g}" for value in values) == expected.ljust(60, ".")
 
 
+@pytest.mark.slow
 @given(
     st.sampled_from(("lag", "gauge", "counter")),
     st.lists(st.sampled_from("--0129"), max_size=12).map(" ".join),

@@ -57,6 +57,7 @@ def test_summary_keeps_the_ending_and_the_count_of_outages() -> None:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", [*OLD, "until_ns", "back_ns", "lingers_ns", "times", "ending", "severity", "faults"])
 def test_malicious_value_is_rejected_or_displayable(key: str) -> None:
     state = three_node_driver().state

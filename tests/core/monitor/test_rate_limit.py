@@ -140,6 +140,7 @@ async def test_member_is_connected_again_after_the_pause(harness: Watched, monke
             await asyncio.sleep(0)
 
 
+@pytest.mark.slow
 async def test_events_count_towards_the_limit(harness: Watched) -> None:
     for first in range(100, 600, 100):  # 15 kB of responses
         harness.now_ns += 5 * NS

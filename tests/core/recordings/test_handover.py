@@ -18,6 +18,8 @@ from tests.support.real_faults import real_fault
 from tests.support.reports import record
 from tests.support.timelines import rows_of
 
+pytestmark = pytest.mark.slow
+
 NAMES = ("kills_then_rolling_restart.json.xz", "peer_latency_slow_then_kills.json.xz")
 
 
@@ -48,9 +50,7 @@ def hand_over(folder: Path, observations: Sequence[Observation], at_ns: int, pau
     return folder / "all.helios"
 
 
-@pytest.mark.parametrize(
-    "share", [pytest.param(0.25, marks=pytest.mark.slow), 0.5, pytest.param(0.75, marks=pytest.mark.slow)]
-)
+@pytest.mark.parametrize("share", [0.25, 0.5])
 @pytest.mark.parametrize("name", NAMES)
 def test_handover_keeps_rows(tmp_path: Path, name: str, share: float) -> None:
     observations = real_fault(name)

@@ -54,6 +54,7 @@ def test_recovery_stores_replayed_state(crashed_journal: Path) -> None:
     assert not is_locked(crashed_journal)
 
 
+@pytest.mark.slow
 def test_journal_in_use_is_unchanged(crashed_journal: Path) -> None:
     before = checkpoints(crashed_journal)
     lock = WriterLock(crashed_journal)
@@ -65,6 +66,7 @@ def test_journal_in_use_is_unchanged(crashed_journal: Path) -> None:
     assert checkpoints(crashed_journal) == before
 
 
+@pytest.mark.slow
 def test_older_run_is_unchanged(crashed_journal: Path) -> None:
     execute(crashed_journal, "UPDATE run SET fold = fold - 1")
     before = checkpoints(crashed_journal)

@@ -12,12 +12,14 @@ from tests.support.fakes import NS, START_S, FakeCluster
 from tests.support.recordings import NODES, advance_cluster, start_recorded_cluster
 
 
+@pytest.mark.slow
 async def test_empty_recording_cannot_be_replayed(tmp_path: Path, fake: FakeCluster) -> None:
     create_recording(tmp_path / "a.helios").close()
     with pytest.raises(EmptyRecordingError):
         await open_replay(tmp_path / "a.helios", fake.monitor.config)
 
 
+@pytest.mark.slow
 async def test_replay_has_the_last_live_state(tmp_path: Path, fake: FakeCluster) -> None:
     replay = await open_replay(tmp_path / "a.journal", fake.monitor.config)
     assert replay.first_ns == START_S * NS

@@ -59,6 +59,7 @@ async def test_state_after_each_observation_equals_the_live_state(
             assert without_pending(state_at(reader, run, seq)) == without_pending(state)
 
 
+@pytest.mark.slow
 async def test_checkpoints_of_other_reducer_version_are_used(
     recording: tuple[Path, list[ClusterState]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -70,12 +71,14 @@ async def test_checkpoints_of_other_reducer_version_are_used(
         assert without_pending(position_at(reader, last).projection.state) == without_pending(states[last - 1])
 
 
+@pytest.mark.slow
 async def test_position_before_the_first_observation_is_the_first(recording: tuple[Path, list[ClusterState]]) -> None:
     path, states = recording
     with JournalReader(path) as reader:
         assert without_pending(position_at(reader, 0).projection.state) == without_pending(states[0])
 
 
+@pytest.mark.slow
 async def test_event_numbers_continue_those_of_the_journal(
     recording: tuple[Path, list[ClusterState]],
 ) -> None:
@@ -103,6 +106,7 @@ async def test_recording_without_a_run_is_empty(tmp_path: Path) -> None:
         position_at(reader, 0)
 
 
+@pytest.mark.slow
 async def test_loss_of_the_leader_is_related_to_the_election(path: Path) -> None:
     (loss_number,) = events_of(path, "leader_lost")
     (election_number,) = events_of(path, "leader_change")[-1:]
@@ -117,6 +121,7 @@ async def test_event_that_is_not_stored_has_unknown_related_events(path: Path) -
         assert read_related_events(reader, first - 1) is None
 
 
+@pytest.mark.slow
 async def test_state_at_a_time_contains_its_own_time(path: Path) -> None:
     with JournalReader(path) as reader:
         assert state_at_time(reader, 0).now_ns == START_S * NS
@@ -152,6 +157,7 @@ async def test_members_at_matches_full_state(
         assert [members_at(reader, seq, marked_state).resolved_ns for seq in (3, 4, 5, 25)] == [0, 7, 7, 0]
 
 
+@pytest.mark.slow
 async def test_last_chunk_of_a_run_and_next_checkpoint(recording: tuple[Path, list[ClusterState]]) -> None:
     path, states = recording
     with JournalReader(path) as reader:
@@ -164,6 +170,7 @@ async def test_last_chunk_of_a_run_and_next_checkpoint(recording: tuple[Path, li
         assert reader.checkpoint(first.seq - 1) is reader.checkpoint_from(len(states) + 1) is None
 
 
+@pytest.mark.slow
 async def test_state_before_first_checkpoint_replays_run(
     recording: tuple[Path, list[ClusterState]],
 ) -> None:

@@ -97,6 +97,7 @@ def test_urls_contain_path_node_and_resume_position() -> None:
     assert socket_url(address, "n&1", "a1:42") == "wss://[::1]:8443/helios/ws/cluster?node=n%261&since=a1%3A42"
 
 
+@pytest.mark.slow
 @given(st.text(max_size=60))
 def test_any_text_is_an_address_or_raises_address_error(text: str) -> None:
     try:

@@ -80,6 +80,7 @@ def test_parts_of_words_and_phrases_select_only_their_rows(tmp_path: Path) -> No
                 assert [row.rest for row in rows_of(timeline, Query(filter=parse_filter(text)))] == errors, text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "match", "other"),
     [

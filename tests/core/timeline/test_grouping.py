@@ -26,6 +26,7 @@ LANDMARKS = {RowKind.FAULTS, RowKind.OUTAGES, RowKind.ELECTIONS, RowKind.MEMBERS
 KINDS = st.sampled_from(RowKind) | st.sampled_from([RowKind.ERRORS, RowKind.SNAPSHOTS, RowKind.ELECTIONS])
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.sampled_from([0, 1, 200, 301]), KINDS, st.sampled_from("ab")), max_size=25))
 def test_each_row_is_in_one_group_and_only_repeats_share_one(row_specs: list[tuple[int, RowKind, str]]) -> None:
     times_ns = accumulate(pause_s * NS for pause_s, _kind, _text in row_specs)
@@ -146,6 +147,7 @@ def test_election_names_the_longest_of_its_possible_pauses() -> None:
     assert plain_numbers(group.row.rest) == "Writes may have paused for up to 4.0 s."
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("text", "count"), [("", 50), ("heads", 25)])
 def test_mixed_flood_is_bundled_per_server_type_and_error(text: str, count: int) -> None:
     driver = ReducerDriver()
@@ -170,6 +172,7 @@ def test_outages_and_new_leaders_are_the_last_rows_to_be_dropped() -> None:
     assert [group.row.type for group in kept_rows] == ["leader_change", "outage"]
 
 
+@pytest.mark.slow
 def test_resubscribe_does_not_duplicate_election_row() -> None:
     driver = three_node_driver()
 

@@ -72,6 +72,7 @@ def test_headline_and_sentences(row: Row, level: Health, headline: str, detail: 
     assert plain_numbers(health.detail) == detail
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fields", "leader", "headline", "writes"),
     [
@@ -178,6 +179,7 @@ def test_card_of_a_slow_member_that_was_stopped_says_stopped() -> None:
     assert member.is_lost is True
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("cause", "text"), [("silent", "Not responding"), ("partitioned", "Partitioned"), ("frozen", "Unreachable")]
 )
@@ -211,6 +213,7 @@ def test_members_unknown_long_after_last_status() -> None:
     assert [health.members[node].reachability for node in THREE] == [Reachability.UNKNOWN] * 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("writes", "headline", "detail"),
     [

@@ -60,6 +60,7 @@ def test_description_of_a_simulated_fault_is_well_worded(kind: str) -> None:
         check_wording(describe_incident(incident, run.monitors[ALL_GATEWAYS].state, UTC))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cause", RULES)
 @pytest.mark.parametrize("nodes", [("n1",), ("n1", "n2")])
 def test_each_rule_has_a_description(cause: str, nodes: tuple[str, ...]) -> None:
@@ -76,6 +77,7 @@ def test_reported_stop_does_not_suggest_lost_machine() -> None:
     assert not any("power loss" in step.why or "machine" in step.what for step in description.steps)
 
 
+@pytest.mark.slow
 def test_incident_that_is_over_needs_no_state() -> None:
     _truth, (incident,), _state = lab_incidents("power-off-leader")
     description = describe_incident(incident, ClusterState(), UTC)
@@ -97,6 +99,7 @@ def test_present_tense_only_while_monitoring() -> None:
     assert description.period.endswith("Its end was not recorded.")
 
 
+@pytest.mark.slow
 def test_cause_that_follows_a_partition_has_its_own_time() -> None:
     truth, (incident,), state = lab_incidents("force-new-cluster-in-partition")
     description = describe_incident(incident, state, UTC)
@@ -125,6 +128,7 @@ def test_real_pause_not_described_as_continued_writes(name: str) -> None:
             assert "Writes continued." not in (description.impact.what, description.incident.writes_text)
 
 
+@pytest.mark.slow
 def test_recording_ending_after_fault_has_end_and_impact() -> None:
     (disk,) = recorded_descriptions("killed-follower-and-slow-disk")
     assert disk.span_ns[1] - disk.span_ns[0] == pytest.approx(41 * NS, abs=4 * NS)
@@ -150,6 +154,7 @@ def test_title_and_impact(name: str, title: str, impact: str) -> None:
     assert description.impact.what.startswith(impact)
 
 
+@pytest.mark.slow
 def test_stall_before_election_is_not_leaderless() -> None:
     (description,) = recorded_descriptions("mtu-black-hole")
     assert description.incident.outage is not None
@@ -157,6 +162,7 @@ def test_stall_before_election_is_not_leaderless() -> None:
     assert "no leader" not in description.impact.more
 
 
+@pytest.mark.slow
 def test_member_list_shrinks_when_the_new_cluster_is_forced() -> None:
     shrank = next(mark for mark in recorded_descriptions("force-new-cluster")[0].marks if "was forced" in mark.what)
     assert shrank.at_ns > lab_incidents("force-new-cluster")[0].zero_ns
@@ -179,6 +185,7 @@ def test_stepwise_overload_is_one_outage_with_failed_writes() -> None:
     assert description.graphs == ("pending", "commit_rate")
 
 
+@pytest.mark.slow
 def test_preexisting_fault_claims_no_start_or_member() -> None:
     description = lab_description("slow-links")
     assert "It may have begun earlier." in description.marks[0].more
@@ -187,6 +194,7 @@ def test_preexisting_fault_claims_no_start_or_member() -> None:
     assert description.impact.what.startswith("Slow for")
 
 
+@pytest.mark.slow
 def test_loss_bounded_by_last_report_and_restart() -> None:
     description = lab_description("single-killed")
     assert description.marks[0][1:] == ("n1, the leader, was down.", "Back at 04:03:16.")

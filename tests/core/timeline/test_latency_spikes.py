@@ -38,6 +38,7 @@ def rises(timeline: Timeline) -> list[Row]:
     return [row for row in rows_of(timeline) if row.type.startswith("latency")]
 
 
+@pytest.mark.slow
 def test_spike_has_detailed_row_but_no_incident(tmp_path: Path) -> None:
     driver = send_latencies([*CALM, 60, 103, 40, 70, *CALM])
     with recorded_timeline(driver.observations, tmp_path / "a.journal") as stored_timeline:
@@ -53,6 +54,7 @@ def test_spike_has_detailed_row_but_no_incident(tmp_path: Path) -> None:
             assert timeline.incidents() == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "averages_ms", [[*CALM, 49], [20, 20, 20, 20, 199], [900] * 6, [2.5, 900, 900], [-5, -5, -5, 60]], ids=str
 )
@@ -69,6 +71,7 @@ def test_baseline_is_median_over_time() -> None:
     assert "usually 2.5 ms" in plain_numbers(row.text)
 
 
+@pytest.mark.slow
 def test_spike_survives_checkpoint_but_not_disconnect() -> None:
     driver = send_latencies([*CALM, 900, 800])
     assert [row.is_lasting for row in rises(build_live_timeline(driver.observations))] == [True]
@@ -93,6 +96,7 @@ def test_cumulative_spike_shows_calculation(tmp_path: Path) -> None:
     assert source_message[1].endswith("(800 × 14.625 − 700 × 2.125) ms / 100 new calls ≈ 102\xa0ms")
 
 
+@pytest.mark.slow
 def test_high_total_after_reconnect_is_not_new_spike() -> None:
     driver = SpecDriver()
     for count, total_ms in enumerate(accumulate([*[2.125] * 7, 1_902.125, *[2.125] * 8]), 1):
@@ -130,12 +134,14 @@ def with_medians(medians_ms: Iterable[float]) -> ReducerDriver:
     return driver
 
 
+@pytest.mark.slow
 def test_spike_names_affected_follower() -> None:
     (row,) = rises(build_live_timeline(with_medians([*CALM, 80, 82, 81, *CALM]).observations))
     assert plain_numbers(row.text) == "Median latency from node1 to node2 rose to 82 ms (usually 2.5 ms)."
     assert row.duration_ns == 15 * NS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("aftermath_ms", "row_count"), [(2.5, 0), (80, 1)])
 def test_spike_during_fault_has_row_only_if_much_longer(aftermath_ms: float, row_count: int) -> None:
     timeline = build_live_timeline(with_medians([*CALM, *[400] * 5, *[aftermath_ms] * 15, *CALM]).observations)

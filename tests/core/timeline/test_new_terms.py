@@ -4,6 +4,8 @@ from collections.abc import Iterable
 from datetime import UTC
 from pathlib import Path
 
+import pytest
+
 from helios_desktop.core.timeline.grouping import group_repeats
 from helios_desktop.core.timeline.row import Query, RowKind
 from helios_desktop.core.timeline.timeline import Timeline
@@ -39,6 +41,7 @@ def test_follower_that_names_no_leader_has_a_row_per_election(tmp_path: Path) ->
         assert lines(timeline) == expected
 
 
+@pytest.mark.slow
 def test_candidate_that_keeps_raising_its_term_has_one_row() -> None:
     driver = follower(1)
     report(driver, "Candidate", range(2, 13))

@@ -74,6 +74,7 @@ def test_gaps_are_clipped_and_listed_once() -> None:
     assert periods == [(30, 40, "", True), (42, 44, "n2", True), (80, 85, "", False)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("was_down", [True, False])
 def test_headline_marks_unseen_start(was_down: bool) -> None:
     cluster = FakeSpecCluster(failing=["node3"] if was_down else [])

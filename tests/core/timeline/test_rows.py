@@ -167,6 +167,7 @@ def test_days_have_headings_and_are_never_grouped() -> None:
     assert [day_heading(row, above, UTC) for row, above in pairs] == ["2 Jan", "1 Jan", ""]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_pushed", [True, False])
 def test_election_is_one_row(*, is_pushed: bool) -> None:
     driver = run_healthy(three_node_driver(), 10)
@@ -212,6 +213,7 @@ def test_time_between_runs_and_notes_are_rows(tmp_path: Path) -> None:
         assert [row.type for row in timeline.around(Query(), first.now_ns, 1)] == ["note", "no_data"]
 
 
+@pytest.mark.slow
 def test_gap_between_runs_has_row_before_run_is_written(tmp_path: Path) -> None:
     first = run_healthy(three_node_driver(), 10)
     second = ReducerDriver()

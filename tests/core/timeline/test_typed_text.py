@@ -32,6 +32,7 @@ FORMATS: dict[str, Callable[[int, tzinfo], str]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "zone", [UTC, timezone(timedelta(hours=5, minutes=30)), timezone(timedelta(hours=-8))], ids=str
 )

@@ -117,6 +117,7 @@ def test_checkpoint_cannot_choose_a_program_or_an_argument(hostile: str) -> None
     assert [command for command in commands if "planted" in command] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "tool",
     [
@@ -183,6 +184,7 @@ def test_network_wide_fault_singles_out_no_member() -> None:
 _POD_LOG = "sudo sh -c 'tail -n 500 /var/log/pods/kube-system_etcd-*/etcd/*.log'"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "log"),
     [
@@ -218,6 +220,7 @@ def test_lost_quorum_says_how_many_members_must_come_back() -> None:
     assert cluster_steps(cluster.state, str)[0][:2] == ("Bringing back b or c restores the quorum.", "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("host", "before"),
     [("b.example.com", ["ssh", "b.example.com"]), ("$(x)", []), ("127.0.0.1", []), ("-f", [])],

@@ -44,6 +44,7 @@ def test_cluster_without_quorum_is_critical() -> None:
     assert state_at("no_quorum", 40).health.writes is Writes.WORKING
 
 
+@pytest.mark.slow
 def test_only_leaderless_member_is_partitioned() -> None:
     state = state_at("follower_partitioned", 16)
     health = state.health
@@ -65,6 +66,7 @@ def test_learner_does_not_vote_even_before_it_has_started(at_s: int, members: in
     assert state.health.votes.voters == voters
 
 
+@pytest.mark.slow
 def test_member_named_at_first_start_is_added_once() -> None:
     changes = [body for body in bodies_of("learner_and_members") if isinstance(body, PeerChange)]
     assert [change.event_type for change in changes] == ["added", "promoted", "removed"]

@@ -8,6 +8,7 @@ from tests.support.etcd.captures import state_at
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
+@pytest.mark.slow
 def test_duplicate_name_affects_no_leader_or_incident() -> None:
     cluster = FakeEtcdCluster()
     cluster.load.more_members.append({"ID": "171", "name": "a", "clientURLs": ["http://d:1"]})
@@ -38,12 +39,14 @@ def test_member_that_was_started_without_a_name_has_its_id() -> None:
     assert cluster.state.health.leader == "1"
 
 
+@pytest.mark.slow
 def test_unstarted_member_counts_for_quorum_unless_learner() -> None:
     health = state_at("learner_and_members", 9).health
     assert health.level == Health.DEGRADED
     assert health.tolerance == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("value", [1e300, -5, float("nan"), "x"])
 def test_impossible_metrics_are_ignored(value: object) -> None:
     cluster = FakeEtcdCluster()

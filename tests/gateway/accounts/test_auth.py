@@ -267,6 +267,7 @@ def forged(auth: AuthService, token: str, changes: dict[str, Any], kid: str | No
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "changes",
     [

@@ -130,6 +130,7 @@ async def test_refresh_keeps_the_socket_open_until_the_token_expires() -> None:
         assert await receive_close(socket) == (4401, "token expired")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "change",
     [("role", "ada", "user"), ("disable", "ada"), ("passwd", "ada")],

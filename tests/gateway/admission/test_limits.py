@@ -95,6 +95,7 @@ async def test_connection_rate_limit_responds_before_the_request(caplog: pytest.
     assert logged(caplog, "127.0.0.1: too many new connections") == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_reset", [True, False])
 @pytest.mark.parametrize("limits", [replace(QUIET_LIMITS, connects_per_s=SELDOM_PER_S, connects_burst=2), QUIET_LIMITS])
 async def test_client_that_disconnects_before_accept_leaves_nothing(

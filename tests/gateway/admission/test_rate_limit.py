@@ -52,6 +52,7 @@ def test_requests_within_the_rate_are_never_rejected(rate: Rate, pauses: list[fl
         assert meter.add(now_s) <= 1 + BLUR
 
 
+@pytest.mark.slow
 @given(rates, pauses, starts)
 def test_leaky_bucket_exceeds_its_burst_only_above_the_rate(rate: Rate, pauses: list[float], start_s: float) -> None:
     meter = LeakyBucket(rate)
@@ -98,6 +99,7 @@ def test_least_recently_used_key_is_forgotten_first() -> None:
     assert waits.wait_s("b", 0.0) == 0.0
 
 
+@pytest.mark.slow
 @given(st.integers(0, 10), st.floats(0.1, 10), st.floats(10, 1000), st.integers(1, 200))
 def test_backoff_doubles_up_to_maximum(free: int, first_s: float, longest_s: float, failures: int) -> None:
     waits: FailureBackoff[str] = FailureBackoff(BackoffPolicy(free, first_s, longest_s), 10)

@@ -79,6 +79,7 @@ def test_uptime_statistics_count_sessions_and_crashes() -> None:
 DURATIONS = st.lists(st.floats(min_value=1e-4, max_value=1.0), min_size=1, max_size=50)
 
 
+@pytest.mark.slow
 @given(st.lists(DURATIONS, min_size=1, max_size=4))
 def test_combined_percentiles_cover_all_round_trips(peers: list[list[float]]) -> None:
     latency = response_bodies.combined(record_of(*durations_s) for durations_s in peers)

@@ -69,6 +69,7 @@ async def test_long_step_events_use_computation_time() -> None:
     assert min(times_s) > start_s - 10
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("jump_s", "stall_s"),
     [(8 * 3600, 0.02), (-3600, 0.02), (60, 60.0)],

@@ -13,6 +13,7 @@ def _size(messages: list[EncodedMessage]) -> int:
     return sum(len(message.head) + MESSAGE_OVERHEAD_BYTES for message in messages)
 
 
+@pytest.mark.slow
 @given(
     sizes=st.lists(st.tuples(st.integers(1, 3), st.integers(0, 60)), max_size=60),
     max_bytes=st.integers(0, 900),
@@ -53,6 +54,7 @@ def test_replay_is_complete_or_none(
         assert buffer.complete_after == complete_after
 
 
+@pytest.mark.slow
 @given(st.from_regex(r"[0-9A-Za-z_-]{1,64}", fullmatch=True), st.integers(0, 10**18 - 1))
 def test_resume_point_is_parsed(boot: str, seq: int) -> None:
     assert parse_since(f"{boot}:{seq}") == ResumePoint(boot, seq)

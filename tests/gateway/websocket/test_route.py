@@ -42,6 +42,7 @@ def subscribe(**topics: object) -> str:
     return json.dumps({"type": "subscribe", "data": topics})
 
 
+@pytest.mark.slow
 async def test_messages_match_protocol_docs() -> None:
     async with serving(seed=3, is_stable=True, limits=QUICK, speed=50.0) as served:
         first_by_type: dict[str, dict[str, Any]] = {}
@@ -131,6 +132,7 @@ async def test_json_ping_gets_pong(served: RunningGateway) -> None:
         assert pong["prev"] == first["seq"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("frame", "expected_error"),
     [

@@ -153,6 +153,7 @@ async def test_readded_node_has_a_new_replay_buffer(served: RunningGateway) -> N
         assert "cannot resume" in (await ws.receive_json(timeout=60))["data"]["error"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("since", ["", "5", "boot:", ":5", "boot:-5", "boot:x", "boot:5:6"])
 async def test_invalid_since_is_rejected(served: RunningGateway, since: str) -> None:
     url = f"{served.url}/ws/cluster"

@@ -62,6 +62,7 @@ async def test_disconnected_time_counts_from_disconnect(host: WindowHost, server
     assert says(host, "It is unknown whether writes work.")()
 
 
+@pytest.mark.slow
 async def test_election_during_a_gap_happened_by_the_reconnect(
     host: WindowHost, server: SpecServer, monitor: Monitor
 ) -> None:

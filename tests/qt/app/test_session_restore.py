@@ -58,6 +58,7 @@ def names(program: ClusterManager) -> list[str]:
     return [cluster.config.name for cluster in program.fleet.opened if cluster.monitor is not None]
 
 
+@pytest.mark.slow
 async def test_the_session_is_restored_with_the_shown_cluster_first(home: Home) -> None:
     await home.secrets.set("prod", "password", "kept")
     async with home.run() as (program, session):

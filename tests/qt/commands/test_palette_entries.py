@@ -86,6 +86,7 @@ def test_exact_title_ranks_first(known: list[str], data: st.DataObject) -> None:
     assert normalize(known[first.title_index]) == normalize(query)
 
 
+@pytest.mark.slow
 @given(titles, st.text("abcdenotßé1", min_size=1, max_size=3))
 def test_highlights_match_query(known: list[str], word: str) -> None:
     for index, letters in TitleIndex([(title, "") for title in known]).find(word):

@@ -268,6 +268,7 @@ async def test_corrupt_config_is_not_overwritten(driver: DialogDriver) -> None:
     assert path.read_text("utf-8") == "[profiles.x\n"
 
 
+@pytest.mark.slow
 async def test_edit_preserves_hidden_settings(qtbot: QtBot, host: FakeHost) -> None:
     existing_cluster = SavedCluster(
         id="p1", name="prod", addresses=("https://a.example.com", "https://b.example.com"), username="ops",
@@ -292,6 +293,7 @@ async def test_edit_preserves_hidden_settings(qtbot: QtBot, host: FakeHost) -> N
 # Several gateways
 
 
+@pytest.mark.slow
 async def test_addresses_are_saved_as_typed(driver: DialogDriver) -> None:
     driver.fill("https://a.example.com\nb.example.com:8443, localhost:8080", name="prod")
 
@@ -544,6 +546,7 @@ def test_saved_connection_type_is_restored(qtbot: QtBot, host: FakeHost) -> None
     assert form.read(existing_cluster).ca_file == str(Path("/ca").absolute())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("address", ["http://10.0.0.1:2379", "http://gateway.example.com:8080"])
 async def test_http_warning_only_with_password(driver: DialogDriver, address: str) -> None:
     driver.form.address.setText(address)

@@ -257,6 +257,7 @@ def test_long_range_keeps_values_current(panel: GraphsPanel, live: FakeCluster, 
     assert (len(samples(panel)) > sample_count) is is_plotted
 
 
+@pytest.mark.slow
 def test_long_range_plots_spike_between_refreshes(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 70, p99_ms=4)
     show(panel.view, live.monitor)

@@ -86,6 +86,7 @@ def test_click_pins_time_until_escape(panel: GraphsPanel, live: FakeCluster) -> 
     assert legend(panel)[2][1] == "4 ms"
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("spike")
 def test_note_has_marker_and_tooltip(panel: GraphsPanel) -> None:
     panel.show_rows([Note(1, (START_S + 20) * NS, None, None, "switch replaced", 0)], ())

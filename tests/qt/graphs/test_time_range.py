@@ -33,6 +33,7 @@ from tests.support.qt.graphs import NBSP, drag, ensure_drawn, graph, pixel_at_ti
 from tests.support.systems import sets_time_zone
 
 
+@pytest.mark.slow
 def test_range_follows_live_time_until_paused(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 30)
     show(view, live.monitor)

@@ -156,6 +156,7 @@ def test_unreachable_node_shows_advice_and_reporters(qtbot: QtBot, cluster: Fake
     assert any("ago" in head for head in row(page, "Compared with the leader", 3))
 
 
+@pytest.mark.slow
 def test_connection_shows_skew_and_dropped_messages(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     cluster.down = frozenset({"node-1"})
     cluster.run(10)
@@ -193,6 +194,7 @@ def test_restarts_and_crashes_are_listed(qtbot: QtBot, cluster: FakeGoCluster) -
     assert row(page, "2026-11-23 08:17:41 UTC", 1) == ["election term 1"]
 
 
+@pytest.mark.slow
 def test_conflicting_reports_about_the_node_are_listed(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     cluster.leaders = ("node-1", "node-3")
     cluster.run(17)

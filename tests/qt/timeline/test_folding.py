@@ -27,6 +27,7 @@ async def lines_of(window: MainWindow, fake: FakeCluster) -> list[Line]:
     return window.panels.timeline.model.lines
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("second_error", "counts"), [("disk full", [2]), ("lease lost", [1, 1])])
 async def test_only_displayed_rows_split_snapshots(
     window: MainWindow, live: FakeCluster, second_error: str, counts: list[int]
@@ -43,6 +44,7 @@ async def test_only_displayed_rows_split_snapshots(
     assert (lines[0].row.kind, lines[0].row.at_ns) == (RowKind.SNAPSHOTS, live.now_ns)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_flag", [True, False])
 async def test_stop_errors_fold_into_fault(window: MainWindow, live: FakeCluster, has_flag: bool) -> None:
     for _period in range(30):
@@ -78,6 +80,7 @@ def test_bundles_keep_unflagged_errors_apart(tmp_path: Path, is_stored: bool) ->
     assert sum(row.count for row in rows if row.is_stop_report) == 40
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("width", [1280, 1366, 1920])
 async def test_new_incidents_leave_filter_field(window: MainWindow, live: FakeCluster, width: int) -> None:
     window.resize(width, 800)

@@ -110,6 +110,7 @@ async def test_filter_change_keeps_selection_visible(driver: WindowDriver) -> No
     assert driver.rows.viewport().rect().contains(driver.rows.visualRect(index).center())
 
 
+@pytest.mark.slow
 async def test_chip_count_matches_rows(recorded_driver: WindowDriver) -> None:
     await recorded_driver.report_errors(["disk full", "disk full", "bad certificate"])
 

@@ -52,6 +52,7 @@ def test_lost_gateway_of_a_reachable_node_is_explained(qtbot: QtBot, cluster: Fa
     assert banner.isHidden()
 
 
+@pytest.mark.slow
 def test_unreachable_node_is_not_repeated_below_the_header(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     cluster.down = frozenset({"node-2"})
     cluster.lose("node-2", Cause.REFUSED)
@@ -163,6 +164,7 @@ def test_gateway_address_guessing(gateway: str, raft: str, guessed: str) -> None
     assert guess_gateway(parse_address(gateway), "node-1", NodeState("node-2", address=raft)) == guessed
 
 
+@pytest.mark.slow
 def test_missing_gateways_are_named_and_asked_for(qtbot: QtBot) -> None:
     banner = banner_of(qtbot, follower())
     assert banner.text == "You see only node-1. Add the gateways of node-2 and node-3:"
@@ -188,6 +190,7 @@ def test_numeric_id_is_not_looked_for_in_the_address() -> None:
     assert guess_gateway(gateway, "1", NodeState("2", address="10.0.1.18:7000")) == "http://10.0.1.18:8080"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("phase", "cause", "buttons"),
     [(Phase.BACKOFF, Cause.TOO_MANY_LOGINS, []), (Phase.REJECTED, Cause.TLS, ["Reconnect now", "Log in"])],

@@ -196,6 +196,7 @@ async def test_notice_does_not_move_the_graphs(watching: MainWindow) -> None:
     assert heights == heights[:1] * 4
 
 
+@pytest.mark.slow
 async def test_tall_window_adds_spacing(watching: MainWindow) -> None:
     panels = watching.panels
     gaps = []

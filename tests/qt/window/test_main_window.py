@@ -57,6 +57,7 @@ def report_saved_clusters(host: FakeHost) -> None:
 # Choices
 
 
+@pytest.mark.slow
 async def test_first_start_offers_demo_connect_and_open(window: MainWindow, host: FakeHost) -> None:
     assert window.pages.currentWidget() is window.start_page
     assert window.windowTitle() == "Helios"
@@ -95,6 +96,7 @@ async def test_addresses_of_several_gateways_are_abbreviated(window: MainWindow,
     assert action.text() == "R&&D\ta.example.com:443 + 2"
 
 
+@pytest.mark.slow
 async def test_saved_cluster_keeps_focus_on_file_change(window: MainWindow, host: FakeHost) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",)))
     report_saved_clusters(host)
@@ -105,6 +107,7 @@ async def test_saved_cluster_keeps_focus_on_file_change(window: MainWindow, host
     assert window.focusWidget() is saved_row is window.start_page.saved_clusters[0]
 
 
+@pytest.mark.slow
 async def test_saved_password_is_used_without_asking(window: MainWindow, host: FakeHost) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     await host.secrets.set("p1", "password", "kept")
@@ -142,6 +145,7 @@ async def test_invalid_profile_file_is_reported_on_the_start_page(window: MainWi
     assert window.start_page.demo.isEnabled()
 
 
+@pytest.mark.slow
 async def test_start_page_is_disabled_until_the_dialog_is_cancelled(window: MainWindow) -> None:
     click(window.start_page.connect_)
     dialog = await wait_for_child(window, ConnectDialog)
@@ -171,6 +175,7 @@ async def test_invalid_link_is_reported_in_the_banner(window: MainWindow) -> Non
     assert "s3cret" not in window.panels.banner.text
 
 
+@pytest.mark.slow
 async def test_unexpected_error_is_reported_in_the_banner(window: MainWindow, host: FakeHost) -> None:
     host.error = "The demo cannot start: no free port."
     click(window.start_page.demo)
@@ -439,6 +444,7 @@ async def test_controls_are_named_and_keyboard_accessible(
             assert button.focusPolicy() & Qt.FocusPolicy.TabFocus, button.text()
 
 
+@pytest.mark.slow
 async def test_actions_have_unique_ids_and_unique_canonical_shortcuts(window: MainWindow) -> None:
     actions = list(window.commands)
     assert len({action.id for action in actions}) == len(actions) > 30
@@ -447,6 +453,7 @@ async def test_actions_have_unique_ids_and_unique_canonical_shortcuts(window: Ma
     assert keys == [QKeySequence(key).toString(QKeySequence.SequenceFormat.PortableText) for key in keys]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("action_id", ["events.incidents", "events.errors", "timeline.copy_json"])
 async def test_duplicate_actions_are_not_in_menus(watching: MainWindow, action_id: str) -> None:
     action = watching.commands[action_id]
@@ -454,6 +461,7 @@ async def test_duplicate_actions_are_not_in_menus(watching: MainWindow, action_i
     assert action.isEnabled()
 
 
+@pytest.mark.slow
 async def test_menus_have_entries_with_unique_mnemonics(watching: MainWindow) -> None:
     for menu in watching.menuBar().findChildren(QMenu):
         letters = re.findall("&([^&])", "".join(action.text() for action in menu.actions()).lower())
@@ -502,6 +510,7 @@ async def test_close_hides_window_and_allows_exit(window: MainWindow) -> None:
         await waiter
 
 
+@pytest.mark.slow
 async def test_closing_the_window_cancels_an_open_dialog(window: MainWindow) -> None:
     click(window.start_page.connect_)
     await wait_for_child(window, ConnectDialog)
@@ -520,6 +529,7 @@ async def test_dialogs_close_with_the_window(watching: MainWindow) -> None:
     assert [dialog for dialog in watching.findChildren(QDialog) if dialog.isVisible()] == []
 
 
+@pytest.mark.slow
 async def test_deleted_window_leaks_nothing(
     qapp: QApplication, host: FakeHost, settings: QSettings, live: FakeCluster
 ) -> None:
@@ -538,6 +548,7 @@ async def test_deleted_window_leaks_nothing(
     await until(is_gone)
 
 
+@pytest.mark.slow
 async def test_search_for_report_lists_the_incident_report_first(watching: MainWindow) -> None:
     titles = [entry.title for entry in action_entries(watching.commands)]
     assert [title for title in titles if "report" in title] == ["Incident report…"]
@@ -560,6 +571,7 @@ async def test_command_palette_finds_actions_by_synonyms(watching: MainWindow) -
             assert first_entry.title == title, word
 
 
+@pytest.mark.slow
 async def test_macos_application_menu_roles(window: MainWindow) -> None:
     roles = {window.commands.title(action): window.commands[action.id].menuRole().name for action in window.commands}
     special_roles = {title: role for title, role in roles.items() if role != "NoRole"}

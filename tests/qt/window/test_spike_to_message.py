@@ -213,6 +213,7 @@ async def test_peak_of_etcd_leads_to_the_metrics_of_its_member(
         assert "wal_fsync" in text
 
 
+@pytest.mark.slow
 async def test_key_that_a_message_repeats_is_highlighted_once(window: MainWindow) -> None:
     text = window.panels.inspector.text
     text.marked = ["a"]

@@ -54,6 +54,7 @@ def test_write_status_is_stable_via_one_follower() -> None:
     assert [writes for writes, _same in groupby(stable_writes)] == ["unknown", "working"]
 
 
+@pytest.mark.slow
 def test_later_term_commits_reveal_partitioned_leader() -> None:
     truth, rows, history = replayed("go-leader-cut-off-successor-not-watched")
     partition, freeze = truth.faults
@@ -72,6 +73,7 @@ def test_outage_through_a_follower_has_an_incident() -> None:
     assert 10 <= claim.shortest_s <= outage.length_s <= claim.longest_s
 
 
+@pytest.mark.slow
 def test_outage_alert_names_member_via_leader_only() -> None:
     _truth, _rows, history = replayed("go-only-leader-watched")
     # One report earlier, the leader itself could have been cut off.
@@ -87,6 +89,7 @@ def test_partition_is_reported_while_other_is_down(name: str) -> None:
     assert [reachability for reachability, _same in groupby(states)] == ["reachable", "unknown", "partitioned"]
 
 
+@pytest.mark.slow
 def test_two_leaders_in_one_term_are_a_split_brain() -> None:
     # Unplanned: when the network healed, n1 and n2 both logged “Entering leader state [term 10]”.
     truth, rows, _history = replayed("go-leader-cut-off-then-split-brain")
@@ -94,6 +97,7 @@ def test_two_leaders_in_one_term_are_a_split_brain() -> None:
     assert headlines == {"Split brain: n1 and n2 each claim leadership"}
 
 
+@pytest.mark.slow
 def test_initially_down_members_raise_no_later_alerts() -> None:
     truth, rows, history = replayed("go-started-without-quorum")
     (outage,) = truth.outages
@@ -103,6 +107,7 @@ def test_initially_down_members_raise_no_later_alerts() -> None:
     assert history.sent()[-1].nodes == ("node-1", "node-2")
 
 
+@pytest.mark.slow
 def test_outage_from_uptimes_alerts_until_its_end() -> None:
     truth, _rows, history = replayed("go-all-restarted-at-once")
     resolutions = [alert for alert in history.notifications if alert.level == "resolved"]
@@ -111,6 +116,7 @@ def test_outage_from_uptimes_alerts_until_its_end() -> None:
     assert history.outages[0].shortest_s > 15
 
 
+@pytest.mark.slow
 def test_unmonitored_interim_leader_separates_outages() -> None:
     truth, _rows, history = replayed("go-gateway-dropped-then-leader-killed")
     assert [len(incident.outages) for incident in history.incidents] == [1, 1]
@@ -118,6 +124,7 @@ def test_unmonitored_interim_leader_separates_outages() -> None:
         assert outage.length_s <= claim.longest_s <= 11
 
 
+@pytest.mark.slow
 def test_member_recovers_with_unmonitored_leader() -> None:
     recording = read_recording(RECORDINGS / f"go-gateway-dropped-then-leader-killed{SUFFIX}")
     state = ClusterState()
@@ -129,6 +136,7 @@ def test_member_recovers_with_unmonitored_leader() -> None:
     assert back_s == [pytest.approx(kill.until + 3, abs=3)]
 
 
+@pytest.mark.slow
 def test_lost_majority_excludes_working_writes() -> None:
     _truth, rows, _history = replayed("etcd-next-restarted-too-early")
     assert {row.writes for row in rows if list(row.members.values()).count("unreachable") == 2} == {"unknown"}

@@ -134,6 +134,7 @@ def test_advice_starts_with_known_go_behaviour(name: str, advice: str) -> None:
         assert steps(incident, state, str, incident.back_ns)[0].what.startswith(advice)
 
 
+@pytest.mark.slow
 def test_fault_during_an_outage_is_not_its_cause() -> None:
     states = states_of(read_recording(RECORDINGS / f"go-single-node-killed{SUFFIX}"))
     *_earlier, state = (state for state in states if state.health.writes is Writes.STOPPED)

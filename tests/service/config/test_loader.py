@@ -141,7 +141,7 @@ def test_relative_paths_start_at_the_configuration_file(file: Path) -> None:
         ),
         (
             '[log]\nlevel = "loud"\n',
-            'FILE, line 2: “level” must be one of "debug", "error", "info", "warning".',
+            'FILE, line 2: “level” must be one of "debug", "error", "info", "notice", "warning".',
         ),
         ("[server]\nport = 70000\n", "FILE, line 2: “port” must be a whole number from 0 to 65535."),
         ('[server]\nnode = "all"\nport = 65534\n', "FILE, line 3: 3 nodes need ports above 65535"),

@@ -52,6 +52,7 @@ async def test_api_needs_cluster_name(recorder: Gateway) -> None:
         assert cluster.name == "eu/bill ing"
 
 
+@pytest.mark.slow
 async def test_list_of_recorders_is_refused(recorder: Gateway, capsys: pytest.CaptureFixture[str]) -> None:
     url = recorder.ports[""].url
 

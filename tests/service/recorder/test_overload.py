@@ -32,6 +32,7 @@ def test_sustained_overload_throttles_and_logs_once(
     assert overload.throttle.level == level
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("load", [0.25, 1.5])
 @pytest.mark.parametrize("core_share", [0.9, 0.3], ids=["own core", "busy machine"])
 def test_level_settles_without_flapping(load: float, core_share: float, caplog: pytest.LogCaptureFixture) -> None:

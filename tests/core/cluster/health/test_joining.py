@@ -60,6 +60,7 @@ def causes(cluster: ReducerDriver) -> set[str]:
     return {span.cause for event in cluster.events if isinstance(event.body, Incident) for span in event.body.spans}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_pushed", [False, True])
 @pytest.mark.parametrize("status", WAITING)
 def test_new_node(status: str, is_pushed: bool) -> None:
@@ -72,6 +73,7 @@ def test_new_node(status: str, is_pushed: bool) -> None:
     assert cluster.alerts() == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("status", [*WAITING.values(), EMPTY | {"state": "Leader", "leader": "node3", "term": 1}])
 def test_rebuilt_node(status: dict[str, Any]) -> None:
     cluster = FakeSpecCluster()
@@ -85,6 +87,7 @@ def test_rebuilt_node(status: dict[str, Any]) -> None:
     assert cluster.alerts() == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("status", WAITING)
 def test_loss_of_all_members_is_critical(status: str) -> None:
     cluster = start_node3(WAITING[status])
@@ -93,6 +96,7 @@ def test_loss_of_all_members_is_critical(status: str) -> None:
     assert [condition.severity for condition in find_conditions(cluster.state).conditions] == [Severity.CRITICAL]
 
 
+@pytest.mark.slow
 def test_rebuilt_node_added_before_start() -> None:
     cluster = FakeSpecCluster()
     remove_node3(cluster)
@@ -104,6 +108,7 @@ def test_rebuilt_node_added_before_start() -> None:
     assert cluster.alerts() == []
 
 
+@pytest.mark.slow
 def test_node_that_never_catches_up() -> None:
     cluster = start_node3(EMPTY)
     added_ns = cluster.now_ns
@@ -126,11 +131,13 @@ def test_empty_node_responds_first() -> None:
     assert causes(driver) == set()
 
 
+@pytest.mark.slow
 def test_foreign_leader_is_detected() -> None:
     cluster = start_node3(EMPTY | {"state": "Leader", "leader": "node3", "term": 1})
     assert causes(cluster) == {"other_cluster"}
 
 
+@pytest.mark.slow
 def test_data_loss_after_joining() -> None:
     cluster = start_node3(EMPTY)
     add_node3(cluster)
@@ -140,6 +147,7 @@ def test_data_loss_after_joining() -> None:
     assert "data_lost" in causes(cluster)
 
 
+@pytest.mark.slow
 def test_rebuild_ends_data_loss() -> None:
     cluster = FakeSpecCluster()
     wipe_node3(cluster)
@@ -150,6 +158,7 @@ def test_rebuild_ends_data_loss() -> None:
     catch_up(cluster)
 
 
+@pytest.mark.slow
 def test_data_loss_in_outage_is_critical() -> None:
     cluster = FakeSpecCluster()
     cluster.writes = 0

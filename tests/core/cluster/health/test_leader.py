@@ -91,6 +91,7 @@ def test_leader_unknown_when_only_gateway_refuses() -> None:
     assert all(observer.freshness.is_stale for observer in driver.state.observers.values())
 
 
+@pytest.mark.slow
 def test_leader_of_half_of_the_members_cannot_write() -> None:
     four = (*THREE, "node4")
     since_s = START_S

@@ -142,6 +142,7 @@ def test_role_history_follows_a_member_that_gets_its_name(name: str) -> None:
         assert {begins_ns[node], begins_ns.get(member.member_id, begins_ns[node])} <= kept_ns
 
 
+@pytest.mark.slow
 def test_promotion_is_not_repeated_when_a_member_catches_up() -> None:
     cluster = FakeEtcdCluster(3, 0)
     cluster.change("c", is_learner=True)

@@ -7,6 +7,7 @@ from helios_protocol.timestamps import NS
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [1, 3])
 def test_slow_tunnel_is_not_starvation(size: int) -> None:
     cluster = FakeEtcdCluster(size)
@@ -15,6 +16,7 @@ def test_slow_tunnel_is_not_starvation(size: int) -> None:
     assert cluster.incidents == []
 
 
+@pytest.mark.slow
 def test_slow_status_over_tunnel_is_not_starvation() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("abc", took_ms=150)
@@ -23,6 +25,7 @@ def test_slow_status_over_tunnel_is_not_starvation() -> None:
     assert "starved" not in [cause for cause, _nodes, _is_over in cluster.findings]
 
 
+@pytest.mark.slow
 def test_monitor_stall_blames_no_member() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("a", took_ms=700)
@@ -41,6 +44,7 @@ def test_late_ticks_do_not_mark_members_missing() -> None:
     assert find_conditions(cluster.state).conditions == ()
 
 
+@pytest.mark.slow
 def test_suspend_detected_when_status_precedes_tick() -> None:
     cluster = FakeEtcdCluster()
     cluster.fast_forward(62)

@@ -54,12 +54,14 @@ def test_partial_view_keeps_outage_probable() -> None:
     ).is_probable
 
 
+@pytest.mark.slow
 def test_confirmation_backdated_only_without_writes() -> None:
     clusters = FakeSpecCluster(writes=0), FakeSpecCluster(), watching_only("node2", writes=0)
     outages = (updated(cluster.state, STOPPED, 5, 28, certainty=Certainty.LOCAL) for cluster in clusters)
     assert [outage.is_proved for outage in outages] == [True, False, False]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("is_refused", "ended_ns"), [(False, at(25)), (True, None)])
 def test_unseen_writes_end_outage_unless_deletions(is_refused: bool, ended_ns: int | None) -> None:
     state = FakeSpecCluster(writes=0).state
@@ -67,6 +69,7 @@ def test_unseen_writes_end_outage_unless_deletions(is_refused: bool, ended_ns: i
     assert updated(state, WriteVerdict(), 5, 10, is_refused=is_refused).ended_ns == ended_ns
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("follows_s", "has_ended"), [(20, False), (40, True)])
 def test_long_time_follower_ends_election(follows_s: int, has_ended: bool) -> None:
     cluster = FakeSpecCluster(writes=0)
@@ -75,6 +78,7 @@ def test_long_time_follower_ends_election(follows_s: int, has_ended: bool) -> No
     assert bool(updated(cluster.state, WriteVerdict(), 20, 28, is_leaderless=True).ended_ns) is has_ended
 
 
+@pytest.mark.slow
 def test_new_term_write_does_not_end_later_outage() -> None:
     cluster = FakeSpecCluster()
     cluster.elect("node2", 2)
@@ -82,6 +86,7 @@ def test_new_term_write_does_not_end_later_outage() -> None:
     assert updated(cluster.state, WriteVerdict(), 29, 40, is_leaderless=True).ended_ns is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("watched_s", "is_begin_seen"), [(3, False), (12, True)])
 def test_outage_can_predate_connection(watched_s: int, is_begin_seen: bool) -> None:
     cluster = FakeEtcdCluster(calm_s=0)
@@ -92,6 +97,7 @@ def test_outage_can_predate_connection(watched_s: int, is_begin_seen: bool) -> N
     assert [outage.is_begin_seen for outage in cluster.state.outages] == [is_begin_seen]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("quiet_statuses", "next_writes", "is_certain"),
     [
@@ -110,6 +116,7 @@ def test_pause_that_one_follower_saw_before_an_election(
     assert [outage.is_harmful for outage in cluster.state.outages] == [is_certain]
 
 
+@pytest.mark.slow
 def test_restarts_confirm_outage_despite_data_gap() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.fail(THREE[1:])
@@ -138,6 +145,7 @@ def without_quorum(writes: int) -> FakeSpecCluster:
     return cluster
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("delay_ns", [0, 1])
 def test_busy_cluster_outage_ends_at_next_write(delay_ns: int) -> None:
     state = without_quorum(writes=50).state
@@ -153,6 +161,7 @@ def test_busy_cluster_outage_ends_at_next_write(delay_ns: int) -> None:
     assert outage.lasted_until_ns == at(55)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("writes", "was_busy"), [(0, False), (50, True)])
 def test_old_checkpoint_preserves_busy_state(writes: int, was_busy: bool) -> None:
     text = decompress(store(without_quorum(writes).state), MAX_STATE_BYTES)
@@ -163,6 +172,7 @@ def test_old_checkpoint_preserves_busy_state(writes: int, was_busy: bool) -> Non
     assert outage.was_busy_before is was_busy
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("writes", "certainty"), [((1, 1), Certainty.SUSPECTED), ((1, 1, 1), Certainty.PROBABLE)])
 def test_silence_is_a_probable_outage_only_after_regular_writes(writes: tuple[int, ...], certainty: Certainty) -> None:
     cluster = FakeSpecCluster(writes=0)

@@ -13,6 +13,7 @@ from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.reducer_driver import NS, THREE
 
 
+@pytest.mark.slow
 def test_idle_outage_starts_when_quorum_goes_silent() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.fail(["node2"])
@@ -43,6 +44,7 @@ def test_each_majority_restart_is_separate_outage(down: tuple[str, ...]) -> None
     assert [outage for incident in incidents.values() for outage in incident.outages] == [first, second]
 
 
+@pytest.mark.slow
 def test_uptimes_after_next_commits_confirm_outage() -> None:
     cluster = running_for_a_day()
     cluster.writes = 50
@@ -90,6 +92,7 @@ def test_refused_connections_are_outage_despite_late_retry(
     assert_is_proved(outage, 30, 125)
 
 
+@pytest.mark.slow
 def test_rolling_restart_confirms_no_outage() -> None:
     cluster = running_for_a_day(writes=0)
     for node in THREE[1:]:
@@ -100,6 +103,7 @@ def test_rolling_restart_confirms_no_outage() -> None:
     assert not cluster.state.outages
 
 
+@pytest.mark.slow
 def test_minority_restart_confirms_no_outage() -> None:
     cluster = running_for_a_day(FIVE, writes=0)
     cluster.fail(FIVE[3:])
@@ -109,6 +113,7 @@ def test_minority_restart_confirms_no_outage() -> None:
     assert not cluster.state.outages
 
 
+@pytest.mark.slow
 def test_voter_and_learner_restart_confirms_no_outage() -> None:
     cluster = FakeEtcdCluster(4, calm_s=0)
     cluster.load.per_second = 0
@@ -124,6 +129,7 @@ def test_voter_and_learner_restart_confirms_no_outage() -> None:
     assert not cluster.state.outages
 
 
+@pytest.mark.slow
 def test_confirmed_outage_includes_leaderless_time() -> None:
     cluster = FakeEtcdCluster()
     cluster.load.per_second = 0
@@ -143,6 +149,7 @@ def test_confirmed_outage_includes_leaderless_time() -> None:
     assert 28 * NS <= outage.shortest_ns <= 31 * NS
 
 
+@pytest.mark.slow
 def test_restarts_long_before_reconnect_confirm_no_outage() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.run(2)
@@ -154,6 +161,7 @@ def test_restarts_long_before_reconnect_confirm_no_outage() -> None:
     assert not cluster.state.outages
 
 
+@pytest.mark.slow
 def test_partly_explained_outage_stays_probable() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.fail(THREE[1:])
@@ -165,6 +173,7 @@ def test_partly_explained_outage_stays_probable() -> None:
     assert outage.shortest_ns >= 50 * NS
 
 
+@pytest.mark.slow
 def test_possible_gateway_downtime_is_unconfirmed() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.fail(THREE[1:])
@@ -175,6 +184,7 @@ def test_possible_gateway_downtime_is_unconfirmed() -> None:
     assert_is_proved(outage, 30, 58)
 
 
+@pytest.mark.slow
 def test_restarts_in_suspend_confirm_only_observed_outage() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.fail(THREE[1:])
@@ -187,6 +197,7 @@ def test_restarts_in_suspend_confirm_only_observed_outage() -> None:
     assert_is_proved(outage, 30, 60)
 
 
+@pytest.mark.slow
 def test_restarts_in_suspend_confirm_no_earlier_outage() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.fail(THREE[1:])
@@ -200,6 +211,7 @@ def test_restarts_in_suspend_confirm_no_earlier_outage() -> None:
     assert [outage.verb for outage in cluster.state.outages] == ["probably stopped"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_uptime_late", [False, True])
 def test_full_restart_and_failed_election_are_one_outage(*, is_uptime_late: bool) -> None:
     cluster = running_for_a_day(writes=0)
@@ -221,6 +233,7 @@ def test_full_restart_and_failed_election_are_one_outage(*, is_uptime_late: bool
     assert [incident.outages for incident in cluster.state.open_incidents] == [(outage,)]
 
 
+@pytest.mark.slow
 def test_late_confirmed_outage_sorts_before_election() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.fail(THREE)
@@ -238,6 +251,7 @@ def test_late_confirmed_outage_sorts_before_election() -> None:
     assert later == election
 
 
+@pytest.mark.slow
 def test_late_uptimes_add_earlier_outage_to_incident() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.fail(THREE[1:])
@@ -254,6 +268,7 @@ def test_late_uptimes_add_earlier_outage_to_incident() -> None:
     assert_is_proved(restart, 30, 49)
 
 
+@pytest.mark.slow
 def test_idle_election_starts_before_followers_notice() -> None:
     cluster = FakeSpecCluster(FIVE, writes=0)
     cluster.elect("node2", 2)

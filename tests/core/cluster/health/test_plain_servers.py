@@ -40,6 +40,7 @@ def test_single_gateway_failure_is_warning(node: str, cause: Cause, diagnosis: D
     assert [level for _at, level in cluster.alerts()] == ["warning"]
 
 
+@pytest.mark.slow
 def test_gateway_majority_loss_not_critical_with_commits() -> None:
     cluster = FakeSpecCluster()
     cluster.fail(THREE[1:])
@@ -63,6 +64,7 @@ def test_login_tls_or_dns_failure_blames_no_member(cause: Cause) -> None:
     assert not cluster.state.open_incidents
 
 
+@pytest.mark.slow
 def test_monitor_downtime_does_not_recover_silent_member() -> None:
     cluster = FakeSpecCluster()
     cluster.fail(["node2"], Cause.TIMEOUT)
@@ -86,6 +88,7 @@ def test_member_that_refuses_the_login_responds_again() -> None:
     assert not cluster.state.open_incidents
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_asleep", [False, True])
 def test_monitor_that_is_cut_off_or_asleep_blames_no_member(*, is_asleep: bool) -> None:
     cluster = FakeSpecCluster()
@@ -129,6 +132,7 @@ def test_headline_counts_leaderless_member_for_quorum(silent: tuple[str, ...], h
     assert cluster.run(30)[-1].headline == headline
 
 
+@pytest.mark.slow
 def test_election_briefly_confirms_silent_majority() -> None:
     cluster = FakeSpecCluster(writes=0)
     cluster.fail(["node1", "node3"])
@@ -138,6 +142,7 @@ def test_election_briefly_confirms_silent_majority() -> None:
     assert ["probably stopped" in health_history[second].writes_text for second in (3, 14)] == [False, True]
 
 
+@pytest.mark.slow
 def test_normal_pause_does_not_clear_silent_majority() -> None:
     cluster = FakeSpecCluster(FIVE)
     cluster.fail(["node1"], Cause.LOGIN_EXPIRED)
@@ -146,6 +151,7 @@ def test_normal_pause_does_not_clear_silent_majority() -> None:
     assert cluster.run(10)[-1].writes is Writes.UNKNOWN
 
 
+@pytest.mark.slow
 def test_critical_alert_about_an_idle_cluster_waits_15_s() -> None:
     cluster = FakeSpecCluster(writes=0)
     cluster.fail(THREE[1:])
@@ -153,6 +159,7 @@ def test_critical_alert_about_an_idle_cluster_waits_15_s() -> None:
     assert cluster.alerts() == [(39, "warning"), (45, "critical")]
 
 
+@pytest.mark.slow
 def test_gradual_quorum_loss_is_critical_with_few_writes() -> None:
     cluster = FakeSpecCluster(writes=2)
     cluster.fail(["node3"])
@@ -162,6 +169,7 @@ def test_gradual_quorum_loss_is_critical_with_few_writes() -> None:
     assert {health.level for health in cluster.run(90)[20:]} == {Health.CRITICAL}
 
 
+@pytest.mark.slow
 def test_outage_after_idle_not_dated_to_last_write() -> None:
     cluster = FakeSpecCluster()
     cluster.writes = 0
@@ -197,6 +205,7 @@ def test_unknown_role_majority_healthy_only_with_commits() -> None:
     assert cluster.run(20)[-1].level is Health.UNKNOWN
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("dead", "level"), [(THREE[2:], Health.DEGRADED), (THREE[1:], Health.CRITICAL)])
 def test_dead_and_live_members_with_an_unknown_role_count_alike(dead: tuple[str, ...], level: Health) -> None:
     cluster = FakeSpecCluster(writes=0)
@@ -292,6 +301,7 @@ def test_writes_work_during_a_pause_only_if_it_is_usual(counts: tuple[int, ...],
     assert cluster.run(quiet_s - 5)[-1].writes is writes
 
 
+@pytest.mark.slow
 def test_outage_not_counted_as_client_pause() -> None:
     cluster = FakeSpecCluster()
     cluster.fail(THREE[1:])
@@ -350,6 +360,7 @@ def test_follower_participates_only_while_following(overrides: dict[str, Any], h
     assert cluster.run(5)[-1].level is Health.HEALTHY
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("overrides", "why"), [({"leader": ""}, "node2 has no leader"), ({"leader": "node3"}, "node2 is still cut off")]
 )
@@ -371,12 +382,14 @@ def test_single_lagging_status_is_not_partition(overrides: dict[str, Any]) -> No
     assert not any(health.members["node2"].is_lost for health in health_history + cluster.run(5))
 
 
+@pytest.mark.slow
 def test_idle_leader_trusted_after_login_expires() -> None:
     cluster = FakeSpecCluster(writes=0)
     cluster.fail(["node1"], Cause.LOGIN_EXPIRED)
     assert {health.leader for health in cluster.run(20)} == {"node1"}
 
 
+@pytest.mark.slow
 def test_silent_leader_trusted_only_with_commits() -> None:
     cluster = FakeSpecCluster()
     cluster.fail(["node1"])
@@ -389,6 +402,7 @@ def test_silent_leader_trusted_only_with_commits() -> None:
     assert health.members["node1"].role == Role.UNKNOWN
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("before", "pause"), [((1, 0, 0, 1), (0, 0)), ((2, 2, 2, 2), (0,))])
 def test_silent_leader_trusted_between_rare_writes(before: tuple[int, ...], pause: tuple[int, ...]) -> None:
     cluster = FakeSpecCluster()
@@ -413,6 +427,7 @@ def test_follower_that_reports_no_term_can_name_the_leader() -> None:
     assert driver.state.health.term is None
 
 
+@pytest.mark.slow
 def test_silent_winner_trusted_until_commit_is_due() -> None:
     cluster = FakeSpecCluster(writes=0)
     cluster.fail(["node2"])
@@ -431,6 +446,7 @@ def test_early_second_leaderless_status_is_partition() -> None:
     assert cluster.run(1)[-1].headline == "node2 is partitioned"
 
 
+@pytest.mark.slow
 def test_follower_one_commit_behind_participates() -> None:
     cluster = FakeSpecCluster(writes=0)
     cluster.own["node2"] = {"commit_index": cluster.commit}
@@ -484,6 +500,7 @@ def test_failed_election_is_an_outage_in_each_spelling(spelling: str) -> None:
     assert {health.writes for health in cluster.run(25)[8:]} == {Writes.STOPPED}
 
 
+@pytest.mark.slow
 def test_unknown_role_shown_verbatim_without_guarantee() -> None:
     cluster = FakeSpecCluster(FIVE)
     cluster.own |= {node: {"state": "Nonvoter"} for node in FIVE[3:]}
@@ -524,6 +541,7 @@ def test_node_listing_itself_twice_is_duplicate_id(third: str) -> None:
     assert cluster.run(7)[-1].headline == "Two processes claim the id node2"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("uptimes_s", [(7_200, 7_195), (7_200, 1)], ids=["rounded", "just restarted"])
 def test_gateway_uptime_mismatch_is_not_duplicate_id(uptimes_s: tuple[int, int]) -> None:
     cluster = FakeSpecCluster()
@@ -534,6 +552,7 @@ def test_gateway_uptime_mismatch_is_not_duplicate_id(uptimes_s: tuple[int, int])
     assert not any("claim the id" in health.text for health in cluster.run(5))
 
 
+@pytest.mark.slow
 def test_queued_messages_are_not_clock_skew_or_fault() -> None:
     cluster = FakeSpecCluster()
     name = address_of("node2")
@@ -568,6 +587,7 @@ def test_ping_that_is_never_answered_makes_no_later_one_slow() -> None:
         cluster.run(5)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("commits", [1, 50])
 def test_stalled_apply_persists_between_statuses(commits: int) -> None:
     driver = SpecDriver()

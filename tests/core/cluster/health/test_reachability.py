@@ -49,6 +49,7 @@ def test_node_without_any_report_is_unreachable() -> None:
     assert health.members["node3"].reachability is Reachability.UNREACHABLE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("silent", [(), ("node5",), ("node4", "node5")])
 def test_partition_names_its_sides(silent: tuple[str, ...]) -> None:
     five = (*THREE, "node4", "node5")
@@ -145,6 +146,7 @@ def test_member_participates_despite_refusing_gateway() -> None:
     assert "node_unreachable" not in types(driver.events)
 
 
+@pytest.mark.slow
 def test_recovery_requires_leader_contact() -> None:
     driver = monitored_driver(*THREE)
     report(driver, lost=("node3",))
@@ -156,6 +158,7 @@ def test_recovery_requires_leader_contact() -> None:
     assert recovery.node == "node3"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("do_peers_reach_them", "level"), [(False, Health.CRITICAL), (True, Health.UNKNOWN)])
 def test_refusing_majority_critical_unless_monitor_only(do_peers_reach_them: bool, level: Health) -> None:
     cluster = FakeEtcdCluster()
@@ -170,6 +173,7 @@ def test_refusing_majority_critical_unless_monitor_only(do_peers_reach_them: boo
     assert cluster.state.health.level is level
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cut_s", [5, 6])
 def test_healing_partition_skips_unreachable_state(cut_s: int) -> None:
     cluster = FakeEtcdCluster()

@@ -85,6 +85,7 @@ def reachability_and_reason(member: MemberHealth) -> tuple[str, str]:
     return member.reachability.value, member.reason.text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("nodes", "reachability"), [(THREE, "partitioned"), (THREE[:2], "unknown")])
 def test_unanswered_leader_blamed_with_several_followers(nodes: tuple[str, ...], reachability: str) -> None:
     leader = evaluate_member(
@@ -132,6 +133,7 @@ def test_member_without_a_commit_index_misses_no_commits() -> None:
     assert not cluster.run(20)[-1].members["node2"].is_lost
 
 
+@pytest.mark.slow
 def test_unknown_role_majority_does_not_affect_follower() -> None:
     cluster = FakeSpecCluster((*THREE, "node4"), writes=0)
     cluster.own["node3"] = cluster.own["node4"] = {"state": "Resting"}
@@ -139,6 +141,7 @@ def test_unknown_role_majority_does_not_affect_follower() -> None:
     assert [members[node].reachability for node in THREE[1:]] == [Reachability.REACHABLE, Reachability.UNKNOWN]
 
 
+@pytest.mark.slow
 def test_only_direct_voter_refusals_confirm_quorum_loss() -> None:
     gateways = FakeSpecCluster()
     members = FakeEtcdCluster(calm_s=0)
@@ -150,6 +153,7 @@ def test_only_direct_voter_refusals_confirm_quorum_loss() -> None:
     assert [refusing_majority(Evidence(cluster.state)) for cluster in (gateways, members)] == [[], ["a", "b"]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("diagnosis", "is_added_again", "has_ended"),
     [(Diagnosis.NONE, False, True), (Diagnosis.FORWARDED_PORT, False, False), (Diagnosis.NONE, True, False)],
@@ -165,6 +169,7 @@ def test_refusal_applies_only_to_current_process(diagnosis: Diagnosis, is_added_
     assert MemberFacts("c", Evidence(state), Leadership(), None).has_process_ended is has_ended
 
 
+@pytest.mark.slow
 def test_unstarted_member_is_not_missing_link() -> None:
     cluster = FakeEtcdCluster()
     cluster.load.more_members = [{"ID": "9"}]
@@ -173,6 +178,7 @@ def test_unstarted_member_is_not_missing_link() -> None:
     assert MemberFacts("c", Evidence(cluster.state), Leadership(), None).missing_link_report is not None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("cause", "is_replaced"), [(Cause.REFUSED, True), (Cause.TIMEOUT, False)])
 def test_candidate_implies_leader_loss_only_after_exit(cause: Cause, is_replaced: bool) -> None:
     cluster = FakeEtcdCluster()

@@ -23,6 +23,7 @@ def test_node_whose_gateway_only_sends_errors_is_not_responding(writes: int) -> 
     assert cluster.alerts() == [(39, "warning")]
 
 
+@pytest.mark.slow
 def test_node_that_was_dead_from_the_start_is_not_responding() -> None:
     cluster = FakeSpecCluster(failing=["node2"])
     (incident,) = cluster.state.open_incidents
@@ -32,6 +33,7 @@ def test_node_that_was_dead_from_the_start_is_not_responding() -> None:
     assert [level for _at, level in cluster.alerts()] == ["warning"]
 
 
+@pytest.mark.slow
 def test_isolated_status_failures_raise_no_incident() -> None:
     cluster = FakeSpecCluster()
     for second in range(60):
@@ -82,6 +84,7 @@ def test_health_stable_with_commits_but_missing_statuses(sends_errors: bool) -> 
     assert health_history[-1].leader == "node1"
 
 
+@pytest.mark.slow
 def test_status_gap_not_reported_as_write_pause() -> None:
     cluster = FakeSpecCluster()
     cluster.failing = set(THREE)

@@ -45,6 +45,7 @@ def test_continuous_uptimes_retract_idle_outage(silent: tuple[str, ...]) -> None
     assert closing.text.endswith(WITHDRAWAL)
 
 
+@pytest.mark.slow
 def test_retraction_waits_for_last_node() -> None:
     cluster = in_alarm()
     come_back(cluster, ["node2"], OLD_UPTIME_S)
@@ -84,6 +85,7 @@ def test_commit_retracts_outage_of_silent_nodes(writes: int, are_back: bool) -> 
     assert len(cluster.state.outages) == len(row.incident.outages) == are_back
 
 
+@pytest.mark.slow
 def test_uptimes_after_incident_closes_are_ignored() -> None:
     cluster = in_alarm()
     cluster.reconnect(THREE[1:])
@@ -95,6 +97,7 @@ def test_uptimes_after_incident_closes_are_ignored() -> None:
     assert cluster.state.outages == row.incident.outages != ()
 
 
+@pytest.mark.slow
 def test_second_busy_outage_not_treated_as_idle() -> None:
     cluster = in_alarm(writes=50)
     cluster.reconnect(THREE[1:])
@@ -130,6 +133,7 @@ def test_outage_retracted_despite_data_gap() -> None:
     assert not cluster.state.outages
 
 
+@pytest.mark.slow
 def test_earlier_node_loss_is_not_evidence() -> None:
     cluster = running_for_a_day(writes=0)
     for node in THREE[1:]:

@@ -29,6 +29,7 @@ def test_leader_without_writes_is_idle_and_healthy() -> None:
     assert lead(driver, 101, 101) is Writes.WORKING
 
 
+@pytest.mark.slow
 def test_rare_writes_do_not_flicker() -> None:
     driver = ReducerDriver("node1")
     verdicts = [lead(driver, 100 + number // 2, 100 + number // 2) for number in range(16)]
@@ -119,6 +120,7 @@ def test_members_that_wait_alike_are_all_named() -> None:
     assert cluster.state.health.detail.endswith("b gets nothing from its leader. The same goes for c.")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("are_applied", [False, True])
 def test_missing_leader_status_requires_follower_commits(are_applied: bool) -> None:
     cluster = FakeEtcdCluster(calm_s=11)  # it ends with metrics, which are current for longer than a status
@@ -139,6 +141,7 @@ def test_first_write_ends_short_follower_reported_outage() -> None:
     assert (outage.ended_ns is None) is False
 
 
+@pytest.mark.slow
 def test_client_pause_at_election_is_not_serious_outage() -> None:
     driver = ReducerDriver("node2", "node3")
     for second in range(0, 100, 5):
@@ -148,6 +151,7 @@ def test_client_pause_at_election_is_not_serious_outage() -> None:
     assert [outage.is_serious for outage in driver.state.outages] == [False]
 
 
+@pytest.mark.slow
 def test_leader_committing_without_majority() -> None:
     driver = ReducerDriver("node1")
     lost_s = driver.now_ns // NS + 10
@@ -184,6 +188,7 @@ def test_cluster_idle_again_under_unmonitored_leader() -> None:
     assert driver.state.health.writes == Writes.IDLE
 
 
+@pytest.mark.slow
 def test_stalled_leader_not_reported_as_leaderless() -> None:
     driver = ReducerDriver("node1")
     for log_end in range(100, 108):
@@ -193,6 +198,7 @@ def test_stalled_leader_not_reported_as_leaderless() -> None:
     assert driver.state.health.headline == "node1 has stopped committing"
 
 
+@pytest.mark.slow
 def test_members_that_are_blocked_like_their_leader_are_named() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("abc", applies=False, pending=5)

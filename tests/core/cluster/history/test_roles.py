@@ -165,6 +165,7 @@ def test_election_that_no_report_shows_is_unknown() -> None:
     assert all(lead.outage is None for lead in leadership_intervals(driver.state))
 
 
+@pytest.mark.slow
 def test_leader_is_unknown_during_data_gap() -> None:
     driver = election()
     driver.wait(2)

@@ -54,6 +54,7 @@ def test_deleted_metrics_free_capacity_and_memory() -> None:
     }
 
 
+@pytest.mark.slow
 def test_checkpoints_include_old_gauge_and_its_end() -> None:
     fake = with_metrics(8)
     store = fake.monitor.series

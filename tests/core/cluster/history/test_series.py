@@ -59,6 +59,7 @@ def test_samples_are_split_at_any_nanosecond() -> None:
         assert lengths == [length for length in (count, len(times_ns) - count) if length]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [0, 1, 255, 256, 257, 5_000, CAPACITY, CAPACITY + 1, 2 * CAPACITY + 77])
 def test_latest_samples_are_contiguous(count: int) -> None:
     series = make_series(count)
@@ -89,6 +90,7 @@ def test_gaps_and_other_sources_begin_a_segment() -> None:
     assert series.breaks_s.tolist() == [68, 69, 70]
 
 
+@pytest.mark.slow
 def test_breaks_are_dropped_with_their_samples() -> None:
     series = Series()
     rng = random.Random(3)
@@ -171,6 +173,7 @@ def test_rest_latency_has_series_per_rpc() -> None:
     assert values == {("node2", ""): [1.5] * 3, ("node2", "request_vote"): [7.0]}
 
 
+@pytest.mark.slow
 def test_mix_of_all_rpcs_has_its_own_series() -> None:
     driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", **mixed_latency(3.0))
@@ -422,6 +425,7 @@ def test_delayed_statuses_give_no_commit_rate() -> None:
     assert highest_rate(driver) == 10.0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("waiting_index", "rate"), [(1_000, 10), (200, 0)], ids=["survivor", "from a snapshot"])
 def test_commits_after_election_count_unless_restarted(waiting_index: int, rate: int) -> None:
     driver = ReducerDriver("node1")
@@ -440,6 +444,7 @@ def test_overdue_rate_sample_starts_gap() -> None:
     assert longest_gap_s(times_s, 5, 29) == 20
 
 
+@pytest.mark.slow
 def test_follower_and_leader_rates_are_not_joined() -> None:
     cluster = FakeEtcdCluster(calm_s=3, connecting="a")
     cluster.connect("a")

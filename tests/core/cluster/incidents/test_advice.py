@@ -21,6 +21,7 @@ def test_cause_of_another_version_has_no_advice() -> None:
     assert steps_for("new_rule", ["b"], three_node_driver().state) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("host", "uptime", "ping"),
     [

@@ -20,6 +20,7 @@ def incidents(driver: ReducerDriver) -> list[Incident]:
     return [row.incident for row in incident_rows(driver.events, open_rows(driver.state, driver.now_ns))]
 
 
+@pytest.mark.slow
 def test_stopped_member_is_one_incident_until_it_is_back() -> None:
     driver = monitored_driver(*THREE)
     stopped_ns = driver.now_ns
@@ -38,6 +39,7 @@ def test_stopped_member_is_one_incident_until_it_is_back() -> None:
     assert not driver.state.open_incidents
 
 
+@pytest.mark.slow
 def test_incident_is_not_resolved_without_reports() -> None:
     driver = monitored_driver(*THREE)
     stop(driver, "node3")
@@ -48,6 +50,7 @@ def test_incident_is_not_resolved_without_reports() -> None:
     assert "incident_resolved" not in types(driver.events)
 
 
+@pytest.mark.slow
 def test_incident_that_comes_back_soon_continues() -> None:
     driver = monitored_driver(*THREE)
     stop(driver, "node3")
@@ -59,6 +62,7 @@ def test_incident_that_comes_back_soon_continues() -> None:
     assert incident.until_ns is None
 
 
+@pytest.mark.slow
 def test_election_belongs_to_the_incident_of_the_lost_leader() -> None:
     driver = monitored_driver(*THREE)
     stop(driver, "node1", "node2", 2)

@@ -9,6 +9,7 @@ from helios_protocol.timestamps import NS
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
+@pytest.mark.slow
 def test_transfer_from_faulty_leader_is_incident() -> None:
     cluster = FakeEtcdCluster()
     cluster.present_certificate("a", 1)
@@ -112,6 +113,7 @@ def test_write_timeouts_do_not_mark_peers_slow(failed: int, affected_nodes: tupl
     assert (("slow_replication", "") in cluster.found) == (not failed)
 
 
+@pytest.mark.slow
 def test_network_incident_survives_brief_recovery() -> None:
     cluster = FakeEtcdCluster()
     for pending in (15, 12, 9, 12):
@@ -132,6 +134,7 @@ def test_slow_writes_and_no_tolerance_are_no_contrast() -> None:
     assert cluster.state.health.text == "a has a slow disk. Writes are slow, and any failure stops them."
 
 
+@pytest.mark.slow
 def test_stop_ends_at_process_start_not_reconnect() -> None:
     cluster = FakeEtcdCluster(calm_s=10)
     cluster.fail("c")
@@ -155,6 +158,7 @@ def test_first_uptime_reveals_start_during_incident() -> None:
     assert [(incident.cause, incident.nodes) for incident in cluster.incidents] == [("stopped", ("c",))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("calm_s", [0, 10])
 def test_loss_time_requires_earlier_participation(calm_s: int) -> None:
     cluster = FakeEtcdCluster(calm_s=calm_s, connecting="" if calm_s else "c")
@@ -166,6 +170,7 @@ def test_loss_time_requires_earlier_participation(calm_s: int) -> None:
     assert cluster.state.health.members["c"].took_part_ns == event.after_ns == (incident.since_ns if calm_s else None)
 
 
+@pytest.mark.slow
 def test_incident_is_no_longer_planned_once_a_member_is_lost() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("b", is_defragmenting=True)
@@ -176,6 +181,7 @@ def test_incident_is_no_longer_planned_once_a_member_is_lost() -> None:
     assert [incident.is_planned for incident in cluster.incidents] == [False]
 
 
+@pytest.mark.slow
 def test_member_lost_mid_outage_is_not_its_cause() -> None:
     cluster = FakeEtcdCluster()
     cluster.load.per_second = 0
@@ -186,6 +192,7 @@ def test_member_lost_mid_outage_is_not_its_cause() -> None:
     assert cluster.findings == [("no_leader", "", False), ("stopped", "c", False)]
 
 
+@pytest.mark.slow
 def test_partition_then_stop_are_consecutive_faults() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("c", leader="", cut="ab", commits=False)

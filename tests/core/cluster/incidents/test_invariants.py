@@ -139,11 +139,13 @@ def test_blip_beside_another_loss_does_not_mute_a_later_death() -> None:
     assert len(cluster.hold(5, "stopped b", "stopped c")) == 1
 
 
+@pytest.mark.slow
 def test_same_loss_is_announced_at_most_twice() -> None:
     cluster = Findings()
     assert [len(cluster.hold(10, "frozen b") + cluster.hold(10)) for _time in range(4)] == [1, 1, 0, 0]
 
 
+@pytest.mark.slow
 def test_two_late_ticks_announce_an_outage_but_not_slowness() -> None:
     assert Findings().hold(1, "no_leader", tick_s=10) == Findings().hold(2, "overload a", tick_s=3_600) == []
     assert len(Findings().hold(2, "no_leader", tick_s=10)) == 1
@@ -165,6 +167,7 @@ def test_long_downtime_does_not_absorb_later_faults() -> None:
     assert [alert.number for alert in cluster.hold(32, "stopped a")] == [second.number]
 
 
+@pytest.mark.slow
 def test_long_slowness_of_a_second_member_is_announced() -> None:
     cluster = Findings()
     assert len(cluster.hold(90, "slow_disk a")) == len(cluster.hold(90, "slow_disk b")) == 1
@@ -196,6 +199,7 @@ def test_lower_bound_holds_for_shorter_fault() -> None:
     assert cluster.state.open_incidents[0].title.timed == "a and b were frozen for at least 10\xa0s"
 
 
+@pytest.mark.slow
 def test_hiccup_does_not_keep_the_alert_of_an_earlier_run_open() -> None:
     (loss,) = Findings().hold(5, "stopped a")
     (slowness,) = Findings().hold(90, "slow_disk a")

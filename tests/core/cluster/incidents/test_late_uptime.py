@@ -20,6 +20,7 @@ def fault_count(cluster: FakeSpecCluster) -> int:
     return sum(row.type == "fault" for row in rows_of(build_live_timeline(cluster.observations)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_uptime", [False, True])
 @pytest.mark.parametrize("delay_s", [1, 29, 30, 31, 33, 120])
 def test_late_uptime_adds_no_fault(delay_s: int, has_uptime: bool) -> None:

@@ -230,6 +230,7 @@ steps = st.lists(
 )
 
 
+@pytest.mark.slow
 @given(steps)
 def test_gaps_match_lost_messages(todo: list[tuple[str, int]]) -> None:
     driver = ReducerDriver("node1")

@@ -262,6 +262,7 @@ def test_snapshot_from_rest_is_inferred_once() -> None:
     assert event.observation.source == "GET /admin/cluster/snapshot"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("before", "after", "expected"),
     [

@@ -87,6 +87,7 @@ def test_helios_names_are_sanitized_and_keep_history() -> None:
     assert report.members.at_ns == 2 * NS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hostile", ["$(reboot)", "`reboot`", "a;reboot", "a'$(reboot)'", "a reboot"])
 def test_malicious_etcd_names_stay_out_of_commands(hostile: str) -> None:
     cluster = idle_cluster(2)

@@ -2,6 +2,7 @@
 
 from collections import deque
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -86,6 +87,7 @@ class Network:
         return []
 
 
+@pytest.mark.slow
 @given(st.lists(st.none() | FAILURES, max_size=12), st.sampled_from(["", "given"]))
 def test_recovered_gateway_is_reconnected(answers: list[Failure | None], token: str) -> None:
     network = Network(answers, token)

@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.model.message_summaries import message_summary
 from helios_desktop.core.model.observation import Kind, Observation, Phase
@@ -36,6 +38,7 @@ def test_histograms_rotate_even_if_not_found() -> None:
         scheduler.end(request.number, 404 if name else 200, next_call.at_ns)
 
 
+@pytest.mark.slow
 def test_polled_means_form_one_line_and_keep_other_metrics() -> None:
     cluster = FakeGoCluster()
     cluster.open()

@@ -71,6 +71,7 @@ PARTS = {
 """The parts of a Go gateway's status, and the fields that are decoded from each."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("part", PARTS)
 @pytest.mark.parametrize("invalid_value", ["missing", *WRONG], ids=str)
 def test_status_with_an_invalid_part_keeps_all_others(leader: dict[str, Any], part: str, invalid_value: object) -> None:

@@ -352,6 +352,7 @@ def test_clock_offset_excludes_round_trip(ahead_s: int, digits: int, shown_s: in
     assert driver.observer("node1").traffic.clock_offset_ns == shown_s * NS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("delay_s", "age_s"), [(0, 1), (6, 7), (3_600, 32), (-3_600, 0)])
 def test_late_status_is_dated_in_local_time(delay_s: int, age_s: int) -> None:
     driver = ReducerDriver("node1")
@@ -409,6 +410,7 @@ def test_role_change_without_a_term_does_not_get_the_old_one() -> None:
     assert driver.observer("node1").report.term is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("uptime_s", "is_restart"), [(2, True), (40, True), (70, False)])
 def test_restart_while_disconnected_drops_old_statuses(uptime_s: int, is_restart: bool) -> None:
     driver = ReducerDriver("node1")

@@ -22,6 +22,7 @@ def test_opaque_token_has_no_expiry() -> None:
     assert token_expiry_s(jwt.encode({"sub": "admin"}, KEY, "HS256")) is None
 
 
+@pytest.mark.slow
 @given(st.text(max_size=40))
 def test_no_token_raises(text: str) -> None:
     for token in (text, f"{text}.{text}.{text}"):

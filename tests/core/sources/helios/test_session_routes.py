@@ -41,6 +41,7 @@ def authority() -> trustme.CA:
     return trustme.CA()
 
 
+@pytest.mark.slow
 async def test_a_tls_server_name_replaces_the_host_of_the_address(authority: trustme.CA) -> None:
     gateway = SmallGateway()
     tls = trusting(authority)
@@ -76,6 +77,7 @@ async def test_proxy_error_is_reported_without_the_password(
     assert change.detail == "407 Proxy Authentication Required; set by HTTPS_PROXY"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("proxy", "detail"),
     [

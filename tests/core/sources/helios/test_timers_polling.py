@@ -218,6 +218,7 @@ _HAPPENINGS: Final = st.lists(
 )
 
 
+@pytest.mark.slow
 @pytest.mark.fuzz
 @given(_HAPPENINGS)
 def test_rate_limit_is_respected_in_any_sequence(
@@ -252,6 +253,7 @@ def test_rate_limit_is_respected_in_any_sequence(
             quiet_until_ns = driver.now_ns + int(FIRST_LIMIT_PAUSE_S * NS)
 
 
+@pytest.mark.slow
 @pytest.mark.fuzz
 @given(_CALLS.filter(bool), st.lists(_STATUSES, max_size=40), st.lists(st.sampled_from([0.0, 0.3, 8.0]), min_size=1))
 def test_every_polled_resource_is_requested_eventually(

@@ -14,6 +14,7 @@ def test_repr_of_credentials_contains_no_secret() -> None:
     assert "s3cr3t" not in text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cause", [cause for cause in Cause if cause not in {Cause.NONE, Cause.TOO_MANY_LOGINS}])
 def test_every_cause_has_a_message_with_the_detail(cause: Cause) -> None:
     explanation = explain(cause, "node7:8443")

@@ -91,6 +91,7 @@ async def test_password_is_not_sent_unencrypted_to_a_proxy(monkeypatch: pytest.M
     assert logins == []
 
 
+@pytest.mark.slow
 @SOURCES
 @pytest.mark.parametrize(
     "repeat",

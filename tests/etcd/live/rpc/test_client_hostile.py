@@ -81,6 +81,7 @@ async def test_too_many_members_are_named_as_the_cause(attack: str) -> None:
     assert "more than 100 members" in (await failure_of(ON_MEMBER_LISTS[attack], Call.MEMBER_LIST)).detail
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [1, 7, 100_000])
 async def test_largest_member_list_arrives_in_pieces_of_any_size(size: int) -> None:
     members = [{"ID": n, "name": "x" * (size // 200), "peerURLs": ["http://a:1"] * 2} for n in range(1, 101)]

@@ -6,6 +6,7 @@ from helios_desktop.core.model.health import Health
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("missing", [1, -1])
 def test_member_with_another_revision_than_the_majority_is_named(missing: int) -> None:
     cluster = FakeEtcdCluster()
@@ -18,6 +19,7 @@ def test_member_with_another_revision_than_the_majority_is_named(missing: int) -
     assert cluster.findings == [("data_differs", "c", True)]
 
 
+@pytest.mark.slow
 def test_revision_that_was_read_too_early_is_no_difference() -> None:
     cluster = FakeEtcdCluster()
     for missing in (1, 1, 0) * 4:

@@ -21,6 +21,7 @@ def test_older_members_are_named_an_hour_after_the_last_restart(version: str, le
     assert cluster.findings == [("mixed_versions", "ac", True)]
 
 
+@pytest.mark.slow
 def test_unresolved_while_mismatched_member_is_down() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("b", version="3.6.4")

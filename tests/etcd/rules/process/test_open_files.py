@@ -1,5 +1,7 @@
 """Tests for detecting file descriptor exhaustion."""
 
+import pytest
+
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
@@ -19,6 +21,7 @@ def test_open_files_are_note_until_reserve_is_reached() -> None:
     assert cluster.findings == [("open_files", "b", True)]
 
 
+@pytest.mark.slow
 def test_unresolved_while_file_count_is_missing() -> None:
     cluster = FakeEtcdCluster()
     for metrics in ({"open_files": 1_020, "max_open_files": 1_024}, {"max_open_files": 1_024}):
@@ -28,6 +31,7 @@ def test_unresolved_while_file_count_is_missing() -> None:
     assert cluster.state.health.level == Health.UNKNOWN
 
 
+@pytest.mark.slow
 def test_not_healthy_if_member_serves_no_new_connections() -> None:
     cluster = FakeEtcdCluster()
     cluster.fail("b", Cause.NO_RESPONSE)

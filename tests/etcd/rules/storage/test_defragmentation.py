@@ -1,5 +1,7 @@
 """Tests that defragmentation is reported as planned maintenance."""
 
+import pytest
+
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health, Reachability
 from tests.support.etcd.captures import state_at
@@ -15,6 +17,7 @@ def test_member_that_is_defragmented_is_not_lost() -> None:
     assert health.tolerance == 1
 
 
+@pytest.mark.slow
 def test_defragmentation_is_benign_despite_apply_stall() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("b", is_defragmenting=True, applies=False)

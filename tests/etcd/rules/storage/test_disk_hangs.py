@@ -16,6 +16,7 @@ def test_follower_whose_disk_hangs_is_one_probable_incident() -> None:
     assert cluster.findings == [("disk_hangs", "b", True)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [1, 3])
 def test_idle_member_does_not_hang(size: int) -> None:
     cluster = FakeEtcdCluster(size)
@@ -36,6 +37,7 @@ def test_clients_giving_up_is_not_single_member_recovery() -> None:
     assert cluster.findings == [("disk_hangs", "a", False)]
 
 
+@pytest.mark.slow
 def test_member_that_is_cut_off_does_not_hang() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("b", syncs=0, commits=False, cut="ac", leader="", pending=3)
@@ -60,6 +62,7 @@ def test_long_election_timeout_is_not_disk_hang(cause: Cause, pending: int) -> N
         assert "disk_hangs" not in dict(cluster.found)
 
 
+@pytest.mark.slow
 def test_disk_that_hangs_is_found_while_another_member_is_down() -> None:
     cluster = FakeEtcdCluster(5)
     cluster.fail("e")

@@ -1,5 +1,7 @@
 """Tests for detecting a nearly full database."""
 
+import pytest
+
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health
 from tests.support.etcd.fake_cluster import QUOTA, FakeEtcdCluster
@@ -24,6 +26,7 @@ def test_nearly_full_database_has_a_forecast_and_does_not_flap() -> None:
         assert cluster.findings == [("low_space", "", is_over)]
 
 
+@pytest.mark.slow
 def test_database_that_gets_full_has_not_recovered() -> None:
     cluster = FakeEtcdCluster(1)
     cluster.change("a", size=QUOTA - 1_000)
@@ -34,6 +37,7 @@ def test_database_that_gets_full_has_not_recovered() -> None:
     assert cluster.findings == [("low_space", "", False), ("no_space", "", False)]
 
 
+@pytest.mark.slow
 def test_sudden_fill_is_one_critical_incident() -> None:
     cluster = FakeEtcdCluster(1)
     cluster.change("a", size=QUOTA - 1_000)

@@ -14,6 +14,7 @@ def incidents_of(name: str) -> list[Incident]:
     return list({body.key: body for body in bodies if isinstance(body, Incident)}.values())
 
 
+@pytest.mark.slow
 def test_slow_disk_of_the_leader_is_degraded_while_it_lasts() -> None:
     # From 6 to 22 s, each write to the disk of the leader n1 took 400 ms longer.
     assert state_at("slow_disk_of_leader", 5).health.level is Health.HEALTHY
@@ -27,6 +28,7 @@ def test_slow_disk_of_the_leader_is_degraded_while_it_lasts() -> None:
     assert incident.main.detail == "p99 WAL fsync up to 510\xa0ms"
 
 
+@pytest.mark.slow
 def test_election_because_of_a_slow_disk_belongs_to_its_incident() -> None:
     # From 19 s on, each write to the disk of the leader n1 took 3 s longer.
     (incident,) = incidents_of("slow_disk_election")
@@ -44,6 +46,7 @@ def test_single_slow_write_is_no_slow_disk() -> None:
     assert cluster.findings == []
 
 
+@pytest.mark.slow
 def test_disk_is_fast_again_only_after_fast_writes() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("b", sync_ms=400)
@@ -58,6 +61,7 @@ def test_disk_is_fast_again_only_after_fast_writes() -> None:
     assert cluster.findings == [("slow_disk", "b", True)]
 
 
+@pytest.mark.slow
 def test_incident_ends_with_the_last_slow_measurement() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("b", sync_ms=400)

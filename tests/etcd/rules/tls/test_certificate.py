@@ -1,5 +1,7 @@
 """Tests for certificate expiry warnings."""
 
+import pytest
+
 from helios_desktop.core.model.event_types import Severity
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
@@ -15,6 +17,7 @@ def test_expiry_warns_at_month_and_is_urgent_at_week() -> None:
     assert cluster.state.health.headline == "b needs a new certificate (5\xa0d left)"
 
 
+@pytest.mark.slow
 def test_incident_open_until_all_certificates_renewed() -> None:
     cluster = FakeEtcdCluster()
     cluster.present_certificate("b", 20)

@@ -47,6 +47,7 @@ def test_duplicated_messages_arrive_slightly_later() -> None:
     assert all(1.001 <= first < second < first + 0.5 for first, second in twice)
 
 
+@pytest.mark.slow
 def test_one_way_partition_drops_only_sent_messages() -> None:
     cut = network()
     links = ("ab", "ac", "ba", "ca", "bc")

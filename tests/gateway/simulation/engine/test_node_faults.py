@@ -151,6 +151,7 @@ def test_go_gateway_reports_stopped_peer_unreachable() -> None:
     assert as_go_gateway(simulation.view(leader)).latency[follower].consecutive_errors == 0
 
 
+@pytest.mark.slow
 def test_go_gateway_keeps_hung_requests_for_100_samples() -> None:
     simulation, leader, follower = running_cluster()
     simulation.apply(Freeze(follower))

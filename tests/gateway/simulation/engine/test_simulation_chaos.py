@@ -67,6 +67,7 @@ def test_stable_simulation_has_only_load_and_snapshots() -> None:
         assert {type(event) for event in simulation.advance(300.0)} == {SnapshotTaken, MetricsChanged}
 
 
+@pytest.mark.slow
 def test_load_varies_over_time() -> None:
     simulation = Simulation(seed=5, is_stable=True)
     commits = []

@@ -83,6 +83,7 @@ def test_events_do_not_depend_on_the_step_size() -> None:
     assert msgspec.json.encode(run_scenario(17, 0.01)) == msgspec.json.encode(run_scenario(17, 1.0))
 
 
+@pytest.mark.slow
 def test_reading_views_has_no_side_effects() -> None:
     unread = Simulation(seed=6)
     inspected_simulation = Simulation(seed=6)
@@ -121,6 +122,7 @@ def test_only_the_leader_reports_match_and_next_index() -> None:
     assert [peer.id for peer in leader.peers] == sorted({"node1", "node2", "node3"} - {leader.id})
 
 
+@pytest.mark.slow
 def test_latency_increases_on_a_slow_link() -> None:
     simulation = Simulation(seed=2, is_stable=True)
     simulation.advance(30.0)
@@ -184,6 +186,7 @@ def test_restart_keeps_the_log_and_is_recorded_in_the_uptime() -> None:
     assert second.start_s == pytest.approx(first.end_s + 5.0)
 
 
+@pytest.mark.slow
 def test_added_node_gets_log_and_is_reported_by_all() -> None:
     simulation = Simulation(seed=9, is_stable=True)
     simulation.advance(60.0)
@@ -204,6 +207,7 @@ def test_added_node_gets_log_and_is_reported_by_all() -> None:
         simulation.view("node4")
 
 
+@pytest.mark.slow
 def test_snapshot_transfer_takes_time_according_to_its_size() -> None:
     simulation = Simulation(seed=9, is_stable=True, network_profile=NetworkProfile(bytes_per_s=100_000.0))
     simulation.advance(60.0)

@@ -14,6 +14,7 @@ from tests.support.files import FIXTURES
 FOLDER = FIXTURES / "transcripts"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("transcript", sorted(FOLDER.glob("*.txt")), ids=lambda transcript: str(transcript.stem))
 def test_transcript_matches_the_simulation(transcript: Path) -> None:
     output = play(transcript.read_text("utf-8"))

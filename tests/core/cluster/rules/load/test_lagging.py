@@ -16,6 +16,7 @@ def fall_behind(cluster: FakeSpecCluster, seconds: int) -> None:
         cluster.run(5)
 
 
+@pytest.mark.slow
 def test_lag_in_stable_cluster_is_an_incident() -> None:
     cluster = FakeSpecCluster(writes=300)
 
@@ -36,6 +37,7 @@ def test_brief_lag_is_ignored() -> None:
     assert not cluster.state.open_incidents
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("remaining", "level"), [(1, Health.DEGRADED), (0, Health.HEALTHY)])
 def test_lag_ends_when_nothing_is_missing(remaining: int, level: Health) -> None:
     cluster = FakeSpecCluster(writes=300)

@@ -7,6 +7,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("failure", "cause"),
     [(Cause.REFUSED, "probably down"), (Cause.NO_RESPONSE, "probably frozen"), (Cause.TIMEOUT, "unreachable")],
@@ -18,6 +19,7 @@ def test_cause_follows_from_how_the_connection_fails(failure: Cause, cause: str)
     assert [(incident.main.cause_text, incident.nodes) for incident in cluster.incidents] == [(cause, ("c",))]
 
 
+@pytest.mark.slow
 def test_recovery_without_restart_infers_no_cause() -> None:
     cluster = FakeEtcdCluster()
     cluster.fail("c", Cause.TIMEOUT)
@@ -36,6 +38,7 @@ def test_all_members_refusing_is_critical() -> None:
     assert cluster.state.health.headline == "a, b and c are probably down"
 
 
+@pytest.mark.slow
 def test_incident_has_the_fewest_votes() -> None:
     cluster = FakeEtcdCluster()
     for name in "cb":
