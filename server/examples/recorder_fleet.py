@@ -40,7 +40,7 @@ username = "admin"
 """
 SETTINGS_TOML = """\
 [alerts]
-command = "tee -a '{folder}/alerts.jsonl'"
+command = '''sh -c 'printf "%s\\n" "$(cat)" >>"{folder}/alerts.jsonl"' '''
 """
 
 
