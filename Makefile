@@ -30,7 +30,7 @@ server: ## install both programs without Qt, for a headless server
 	@packaging/make-venv.sh server $(VENV)
 	@echo "helios-desktop and helios-gateway are in $(abspath $(BIN))"
 
-test: ## run the quick tests, in about two minutes on two cores; ARGS are passed to pytest
+test: ## run the quick tests, in a few minutes; ARGS are passed to pytest
 	@packaging/make-venv.sh test $(VENV)
 	$(BIN)/pytest $(ARGS)
 

@@ -104,4 +104,4 @@ class Installer:
 if __name__ == "__main__":
     if not Installer().has_uv:
         raise failure("uv could not be installed")
-    os.execv(_UV, [_UV, *sys.argv[1:]])  # noqa: S606 - the caller's own arguments
+    os.execv(_UV, [str(_UV), *sys.argv[1:]])  # noqa: S606 - the caller's own arguments

@@ -53,9 +53,9 @@ def say(text: str) -> None:
 def request(port: int, path: str, token: str = "", body: object = None) -> str:
     """Send a request to a local gateway, bypassing any proxy, and return the response. Raises OSError."""
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    opener.addheaders = [("Authorization", f"Bearer {token}")]
     data = None if body is None else json.dumps(body).encode()
-    with opener.open(f"http://127.0.0.1:{port}{path}", data, timeout=5) as response:
+    message = urllib.request.Request(f"http://127.0.0.1:{port}{path}", data, {"Authorization": f"Bearer {token}"})
+    with opener.open(message, timeout=5) as response:
         return str(response.read().decode())
 
 

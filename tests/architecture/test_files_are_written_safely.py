@@ -27,6 +27,8 @@ ALLOWED: Final = {
     "helios_desktop/core/system/command_line.py: _abandon": "the null device",
     "helios_desktop/core/system/terminal.py: prepare_streams": "the null device",
     "server/examples/pysyncobj_cluster.py: write_snapshot": "a temporary file, which PySyncObj renames",
+    "server/examples/recorder_fleet.py: start": "logs in a private temporary folder",
+    "server/examples/recorder_fleet.py: write_configuration": "new files in a private temporary folder",
     "helios_desktop/service/service.py: _print_status": "the null device",
     "helios_desktop/core/system/log_file.py: _open": "it appends to the log",
     "helios_desktop/core/system/unexpected_errors.py: installed": "it appends to the log",

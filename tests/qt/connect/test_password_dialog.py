@@ -43,6 +43,9 @@ class PromptDriver:
 
 @pytest.fixture
 def driver(qapp: QApplication) -> Iterator[PromptDriver]:
+    # A prompt opens above the active modal dialog, and an earlier test's may still await deletion.
+    while (leftover := qapp.activeModalWidget()) is not None:
+        leftover.hide()
     driver = PromptDriver()
     yield driver
     driver.window.close()

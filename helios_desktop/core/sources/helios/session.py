@@ -426,7 +426,7 @@ class HeliosSession:
             _log.debug("%s: token request failed: %s", self._name, error)
             self._add_input(LoginFailed(request.number, error.failure))
         else:
-            _log.debug("%s: authentication succeeded", self._name)
+            _log.info("%s: authentication succeeded", self._name)
             self._add_input(TokenReceived(request.number, token))
             if token.expires_in is not None or token_expiry_s(token.token) is not None:
                 self._start_renewal()
