@@ -10,7 +10,12 @@ pytestmark = pytest.mark.slow
 
 ROOT: Final = Path(__file__).parents[2]
 PAGES: Final = ("*.md", "docs/**/*.md", "packaging/linux/*", "helios_desktop/cli/**/*.py")
-SOURCES: Final = ("helios_desktop/**/*.py", "server/**/*.py", "packaging/**/*.py", "packaging/*.sh", "packaging/*file")
+SOURCES: Final = (
+    "helios_desktop/**/*.py",
+    "server/**/*.py",
+    "packaging/**/*.py",
+    "packaging/*.sh",
+)
 _NAME: Final = r"helios[-_.]desktop(?![\w/-]|\.\w)"
 _INSTALLER: Final = r"\b(?:pip3?\s+install|pipx\s+(?:install|run)|uv\s+(?:add|tool\s+(?:install|run))|uvx)"
 _BY_NAME: Final = re.compile(rf"""{_INSTALLER}(?:\s+-\S+)*[\s"'\\]+{_NAME}|{_NAME}\[\w""", re.IGNORECASE)

@@ -36,6 +36,7 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
             Cause.PROXY,
             Cause.INTERCEPTED,
             Cause.NOT_FOUND,
+            Cause.RECORDER_ADDRESS,
             Cause.NOT_HELIOS,
             Cause.OTHER_CLUSTER,
             Cause.UNSUPPORTED,
