@@ -17,12 +17,17 @@ class ConnectionLog:
 
     def add(self, cluster: str, server: str, change: ConnectionChange) -> None:
         """Log a change in the connection to one of a cluster's servers."""
-        _log.debug("%s: %s: connection %s (cause: %s) %s", cluster, server, change.phase, change.cause, change.detail)
+        is_retry = change.phase not in RECEIVING and server in self._logged_causes
+        level = logging.DEBUG if is_retry else logging.INFO
+        _log.log(
+            level, "%s: %s: connection %s (cause: %s) %s", cluster, server, change.phase, change.cause, change.detail
+        )
+
         if change.phase is Phase.CLOSED:
             self._logged_causes.pop(server, None)
         elif change.phase in RECEIVING and change.cause is Cause.NONE:
-            has_recovered = bool(self._logged_causes.pop(server, None))
-            _log.log(NOTICE if has_recovered else logging.INFO, "%s: connected to %s", cluster, server)
+            if self._logged_causes.pop(server, None):
+                _log.log(NOTICE, "%s: connected to %s", cluster, server)
         elif change.phase in FAILED | RECEIVING and change.cause not in self._logged_causes.setdefault(server, set()):
             self._logged_causes[server].add(change.cause)
             message = explain(change.cause, change.detail.removeprefix(f"{server}: "), diagnosis=change.diagnosis)
