@@ -121,7 +121,7 @@ class Fleet:
             with contextlib.suppress(OSError):
                 request(self.ports[name], "/healthz")
                 return
-            time.sleep(0.1)
+            time.sleep(0.1)  # poll interval
             self.report_exits()
 
     def report_exits(self) -> None:
@@ -185,7 +185,7 @@ class Fleet:
             while requests:
                 requests.pop(0)()
             self.report_assignments()
-            time.sleep(1)
+            time.sleep(1)  # poll interval
 
 
 def main() -> None:

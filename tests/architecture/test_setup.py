@@ -71,8 +71,8 @@ def test_unlocked_dependency_is_refused(monkeypatch: pytest.MonkeyPatch) -> None
 
 def test_uv_gets_pip_settings() -> None:
     settings = {
-        ":env:.index-url": "https://private.example/simple?a=b",
-        "global.index-url": "https://other.example",
+        ":env:.index-url": "first-index?a=b",
+        "global.index-url": "second-index",
         "global.cert": "/my certs/ca.pem",
         "install.proxy": "http://proxy:3128",
         "install.find-links": "\n/a\n/b",
@@ -81,7 +81,7 @@ def test_uv_gets_pip_settings() -> None:
 
     assert uv_variables("\n".join(f"{key}={value!r}" for key, value in settings.items())) == {
         "UV_INDEX_STRATEGY": "unsafe-best-match",
-        "UV_DEFAULT_INDEX": "https://private.example/simple?a=b",
+        "UV_DEFAULT_INDEX": "first-index?a=b",
         "SSL_CERT_FILE": "/my certs/ca.pem",
         "HTTP_PROXY": "http://proxy:3128",
         "HTTPS_PROXY": "http://proxy:3128",

@@ -43,9 +43,9 @@ def measure(is_tiny: bool) -> list[Figure]:
         assert windows[-1].read() == "ready"
         asyncio.run(DemoClient(degraded[0], "admin", "admin123").fault({"fault": "stop", "node": "node3"}))
 
-        time.sleep(seconds)
+        time.sleep(seconds)  # warm-up
         before_s = {window.pid: cpu_s(window.pid) for window in windows}
-        time.sleep(seconds)
+        time.sleep(seconds)  # the measured period
         well, down, inactive, bare = (100 * (cpu_s(pid) - used_s) / seconds for pid, used_s in before_s.items())
 
     peer = Peer("a bare window", bare)
