@@ -9,6 +9,7 @@ from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.qt.navigator import Navigator
 from helios_desktop.qt.style.theme import DARK, apply_colours
 from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.window.main_window import MainWindow
@@ -80,7 +81,7 @@ async def recorded(qapp: QApplication, tmp_path: Path) -> AsyncIterator[FakeClus
 def view(qapp: QApplication) -> ViewContext:
     """Return an empty `ViewContext`, and reset the application to the dark theme."""
     apply_colours(qapp, DARK)
-    return ViewContext(DARK, TimeStyle.UTC)
+    return ViewContext(Navigator(), DARK, TimeStyle.UTC)
 
 
 @pytest.fixture

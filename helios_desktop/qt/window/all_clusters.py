@@ -100,10 +100,10 @@ class AllClustersPage(QWidget):
     event_chosen = Signal(object, object)
     """Emitted with the `OpenCluster` and the event number when an incident is clicked."""
 
-    def __init__(self, view: ViewContext, host: AppInterface) -> None:
+    def __init__(self, view: ViewContext, app: AppInterface) -> None:
         super().__init__()
         self._view = view
-        self._host = host
+        self._app = app
         self.cluster = ToolButton("All clusters", kind="title", opens=True)
         self.search = ToolButton("Search", "search")
         self.cards: dict[OpenCluster, ClusterCard] = {}
@@ -122,7 +122,7 @@ class AllClustersPage(QWidget):
 
     def refresh(self) -> None:
         """Update the cards and the incident list, sorting the least healthy cluster first."""
-        clusters = self._host.opened
+        clusters = self._app.opened
         for closed_cluster in self.cards.keys() - set(clusters):
             self.cards.pop(closed_cluster).deleteLater()
         for cluster in clusters:

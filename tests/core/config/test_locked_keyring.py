@@ -40,8 +40,7 @@ async def test_error_names_the_keyring(backend: FakeKeyring, tmp_path: Path, is_
 
 async def test_cancelled_prompt_returns_only_on_request(backend: FakeKeyring) -> None:
     warnings = list[str]()
-    secrets = Secrets(lambda: backend)
-    secrets.warn = warnings.append
+    secrets = Secrets(lambda: backend, warn=warnings.append)
     backend.error = KeyringLocked()
     await secrets.get("dev", "password")
     backend.error = None

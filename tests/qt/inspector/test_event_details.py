@@ -15,6 +15,7 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.qt.inspector.details_page import MAX_CHARACTERS, pretty
 from helios_desktop.qt.inspector.event_details import EventDetails
+from helios_desktop.qt.navigator import Navigator
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view_context import ViewContext
 from helios_gateway.simulation.engine.faults import Start, Stop
@@ -122,7 +123,7 @@ async def test_replay_reads_later_events_from_the_file(recorded: FakeCluster) ->
     (loss_event,) = numbers_of(recorded, "leader_lost")
     assert recorded.monitor.recording_path is not None
     replay = await open_replay(recorded.monitor.recording_path, recorded.monitor.config)
-    view = ViewContext(DARK, TimeStyle.UTC)
+    view = ViewContext(Navigator(), DARK, TimeStyle.UTC)
     show(view, replay)
     tasks = strict_tasks()
     page = EventDetails(view, tasks, lambda number: replay.log[number])

@@ -32,6 +32,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.timeline.filter_syntax import parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind, event_row
 from helios_desktop.core.timeline.timeline import Timeline
+from helios_desktop.qt.navigator import Navigator
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import MAX_COPIED, ExportDialog
 from helios_desktop.qt.view_context import ViewContext
@@ -65,7 +66,7 @@ def monitor() -> Monitor:
 def open_dialog(
     qtbot: QtBot, source: Monitor | Replay, query: Query = MEMBERSHIP, settings: QSettings | None = None
 ) -> ExportDialog:
-    view = ViewContext(DARK, TimeStyle.UTC, settings)
+    view = ViewContext(Navigator(), DARK, TimeStyle.UTC, settings)
     show(view, source)
     dialog = ExportDialog(view, strict_tasks(), query)
     qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)

@@ -20,12 +20,12 @@ from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.demo.demo_cluster import DemoOptions
-from helios_desktop.qt.app.cluster_manager import ClusterManager
-from helios_desktop.qt.app.window_host import WindowHost
+from helios_desktop.qt.app.application import Application
 from helios_desktop.qt.clusters.start_page_rows import recent_recordings
 from helios_desktop.qt.connect.config_builder import make_config
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
+from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.qt.steps import wait_for_selection
 from tests.support.qt.user import choose_action, choose_in, click, press
 from tests.support.recorder import running_recorder
@@ -39,49 +39,43 @@ def cluster(name: str, port: int) -> ClusterConfig:
     return ClusterConfig(name, (parse_address(f"http://127.0.0.1:{port}"),), Credentials("ops", "pw"))
 
 
-async def test_open_cluster_replaces_all_clusters_page(host: WindowHost) -> None:
-    window = host.window
-    await host.connect(cluster("a", 9))
+async def test_open_cluster_replaces_all_clusters_page(app: Application, window: MainWindow) -> None:
+    await app.connect(cluster("a", 9))
     window.view.navigator.toggle_all_clusters()
-    await host.connect(cluster("a", 9))
+    await app.connect(cluster("a", 9))
     assert window.pages.currentWidget() is window.panels
 
 
-async def test_closing_a_cluster_shows_the_next_one_or_the_start_page(
-    host: WindowHost, program: ClusterManager
-) -> None:
-    window = host.window
+async def test_closing_a_cluster_shows_the_next_one_or_the_start_page(app: Application, window: MainWindow) -> None:
     for name, port in (("a", 9), ("b", 10), ("c", 11)):
-        await host.connect(cluster(name, port))
-    window.view.navigator.show(program.fleet.opened[1])
+        await app.connect(cluster(name, port))
+    window.view.navigator.show(app.fleet.opened[1])
     for name in "bac":
         assert window.windowTitle() == f"{name} · Helios"
         press(window, "Ctrl+W")
         sentence = f"{name} was closed, and is no longer monitored."
         await until(lambda sentence=sentence: window.panels.banner.text == sentence)  # type: ignore[misc]  # a default
-    assert program.fleet.opened == ()
+    assert app.fleet.opened == ()
     assert window.pages.currentWidget() is window.start_page
 
 
-async def test_chosen_theme_and_times_are_applied_and_saved(host: WindowHost) -> None:
-    window = host.window
+async def test_chosen_theme_and_times_are_applied_and_saved(app: Application, window: MainWindow) -> None:
     choose_action(window.commands["theme.light"])
     choose_action(window.commands["times.local"])
     assert window.commands["theme.light"].isChecked()
     assert window.commands["times.local"].isChecked()
     assert window.panels.grab().toImage().pixelColor(0, 0) == LIGHT.background
-    assert host.settings.current.window.theme == "light"
-    assert host.settings.current.window.times == "local"
+    assert app.settings.current.window.theme == "light"
+    assert app.settings.current.window.times == "local"
 
 
-async def test_quit_closes_the_window_and_saves_its_layout(host: WindowHost, settings: QSettings) -> None:
-    choose_action(host.window.commands["program.quit"])
-    assert host.window.is_closed
+async def test_quit_closes_the_window_and_saves_its_layout(window: MainWindow, settings: QSettings) -> None:
+    choose_action(window.commands["app.quit"])
+    assert window.isHidden()
     assert settings.value("geometry") is not None
 
 
-async def test_example_has_summary_and_is_not_in_recents(host: WindowHost, settings: QSettings) -> None:
-    window = host.window
+async def test_example_has_summary_and_is_not_in_recents(window: MainWindow, settings: QSettings) -> None:
     window.show()
     click(window.start_page.example)
     await until(lambda: {"disk", "slow"} <= set(re.findall(r"\w+", " ".join(window.panels.header.headline))))
@@ -90,19 +84,18 @@ async def test_example_has_summary_and_is_not_in_recents(host: WindowHost, setti
 
 
 async def test_window_indicates_demo_history_loading(
-    host: WindowHost, program: ClusterManager, monkeypatch: pytest.MonkeyPatch
+    app: Application, window: MainWindow, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     may_run = asyncio.Event()
-    run = program.fleet._run
+    run = app.fleet._run
 
     async def run_later(*arguments: Any) -> None:
         await may_run.wait()
         await run(*arguments)
 
-    monkeypatch.setattr(program.fleet, "_run", run_later)
-    program.demo_options = DemoOptions(nodes=1, seed=1, has_past=True)
-    window = host.window
-    starting = asyncio.ensure_future(host.start_demo())
+    monkeypatch.setattr(app.fleet, "_run", run_later)
+    app.demo_options = DemoOptions(nodes=1, seed=1, has_past=True)
+    starting = asyncio.ensure_future(app.start_demo())
     window.show()
     await until(lambda: window.start_page.headline[0] == "Starting the demo…")
     assert not window.start_page.demo.isVisible()
@@ -114,11 +107,10 @@ async def test_window_indicates_demo_history_loading(
     await until(lambda: window.start_page.headline[0] == "Helios Desktop")
 
 
-async def test_full_range_is_restored_after_incident(host: WindowHost, tmp_path: Path) -> None:
-    window = host.window
+async def test_full_range_is_restored_after_incident(app: Application, window: MainWindow, tmp_path: Path) -> None:
     incident = write_example(tmp_path / "slow.helios")
     window.show()
-    await host.open_recording(tmp_path / "slow.helios")
+    await app.open_recording(tmp_path / "slow.helios", window)
     window.view.navigator.open_incident(incident)
     await wait_for_selection(window)
     assert window.view.incident == incident
@@ -132,95 +124,94 @@ async def test_full_range_is_restored_after_incident(host: WindowHost, tmp_path:
     assert (scale.since_ns, scale.until_ns) == pytest.approx((replay.first_ns, replay.last_ns), abs=10**6)
 
 
-async def test_reanalyze_shows_its_progress(host: WindowHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_reanalyze_shows_its_progress(
+    app: Application, window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     shares: list[float] = []
     monkeypatch.setattr(ProgressDialog, "show_progress", lambda _dialog, done: shares.append(done))
     write_example(path := tmp_path / "slow.helios")
-    await host.open_recording(path, reanalyzes=True)
+    await app.open_recording(path, window, reanalyzes=True)
     assert shares[0] == 0
     assert shares[-1] == 1
-    assert isinstance(host.window.view.source, Replay)
+    assert isinstance(window.view.source, Replay)
 
 
 @pytest.mark.parametrize("reanalyzes", [False, True])
 async def test_cancelled_opening_is_no_error(
-    host: WindowHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reanalyzes: bool
+    app: Application, window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reanalyzes: bool
 ) -> None:
     monkeypatch.setattr(ProgressDialog, "show_progress", lambda dialog, _done: dialog.reject())
     write_example(path := tmp_path / "slow.helios")
-    await host.open_recording(path, reanalyzes=reanalyzes)
-    assert host.window.view.source is None
-    assert host.window.panels.banner.text == ""
+    await app.open_recording(path, window, reanalyzes=reanalyzes)
+    assert window.view.source is None
+    assert window.panels.banner.text == ""
 
 
-async def test_example_is_a_command_too(host: WindowHost) -> None:
-    choose_action(host.window.commands["recording.example"])
-    await until(lambda: host.window.view.replay is not None and host.window.panels.charts.range.is_whole)
+async def test_example_is_a_command_too(window: MainWindow) -> None:
+    choose_action(window.commands["recording.example"])
+    await until(lambda: window.view.replay is not None and window.panels.charts.range.is_whole)
 
 
 @pytest.mark.parametrize("later", ["", "The file was saved."])
-async def test_banner_names_the_keyring_until_it_responds(
-    host: WindowHost, program: ClusterManager, later: str
-) -> None:
-    banner = host.window.panels.banner
-    program.secrets.warn(WAITING)
+async def test_banner_names_the_keyring_until_it_responds(app: Application, window: MainWindow, later: str) -> None:
+    banner = window.panels.banner
+    app.messages.error.emit(WAITING)
     assert banner.text == WAITING
     if later:
-        host.window.show_error(later)
-    program.secrets.on_answer()
+        app.messages.error.emit(later)
+    app.messages.withdrawn.emit(WAITING)
     assert banner.text == later
 
 
-async def test_reconnect_replaces_failed_monitor(host: WindowHost, monkeypatch: pytest.MonkeyPatch) -> None:
-    window = host.window
+async def test_reconnect_replaces_failed_monitor(
+    app: Application, window: MainWindow, monkeypatch: pytest.MonkeyPatch
+) -> None:
     with monkeypatch.context() as patch:
         patch.setattr(asyncio.get_running_loop(), "call_exception_handler", Mock())
         patch.setattr(Monitor, "run", AsyncMock(side_effect=RuntimeError("a bug")))
-        await host.connect(cluster("a", 9))
+        await app.connect(cluster("a", 9))
         await until(lambda: "a bug" in window.panels.banner.text)
     stopped_monitor = window.view.live
     choose_action(window.commands["cluster.reconnect"])
     await until(lambda: window.view.live not in (None, stopped_monitor))
     assert "a bug" not in window.panels.banner.text
-    assert [open_cluster.is_dead for open_cluster in host.opened] == [False]
+    assert [open_cluster.is_dead for open_cluster in app.opened] == [False]
 
 
-async def test_escape_cancels_loading_file(host: WindowHost, tmp_path: Path) -> None:
+async def test_escape_cancels_loading_file(app: Application, window: MainWindow, tmp_path: Path) -> None:
     write_example(tmp_path / "example.helios")
-    opening = asyncio.create_task(host.open_recording(tmp_path / "example.helios"))
+    opening = asyncio.create_task(app.open_recording(tmp_path / "example.helios", window))
     await asyncio.sleep(0)
-    host.window.view.navigator.go_back()
+    window.view.navigator.go_back()
     await opening
-    assert host.window.view.source is None
+    assert window.view.source is None
 
 
 @pytest.mark.parametrize("is_saved", [False, True])
 async def test_one_login_opens_recorder_clusters(
-    host: WindowHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_saved: bool
+    app: Application, window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_saved: bool
 ) -> None:
-    banner = host.window.panels.banner
+    banner = window.panels.banner
     names = ["orders", "billing", "search"]
     login = Credentials("admin", "admin123")
-    store = CredentialStore(host.saved_clusters, host.secrets)
+    store = CredentialStore(app.saved_clusters, app.secrets)
     async with running_recorder(tmp_path / "recorder", monkeypatch, *names) as recorder:
         saved = SavedCluster(
             id="old" if is_saved else "", name="orders", addresses=(recorder.ports[""].url,), username="admin"
         )
         if is_saved:
-            host.saved_clusters.save(saved)
+            app.saved_clusters.save(saved)
             await store.save(saved, login)
-        await host.connect(make_config(saved, login))
+        await app.connect(make_config(saved, login))
         await until(lambda: "other clusters: billing, search." in banner.text)
 
         menu = banner.open_clusters.menu()
         menu.popup(banner.pos())
         choose_in(menu, "All")
         await until(
-            lambda: (
-                [each.shown_config.name for each in host.opened if each.monitor and each.monitor.is_relayed] == names
-            )
+            lambda: [each.shown_config.name for each in app.opened if each.monitor and each.monitor.is_relayed] == names
         )
 
-        assert [await store.load(each) for each in host.saved_clusters.list()] == ([login] * 3 if is_saved else [])
-        host.window.view.navigator.show(host.opened[0])
+        assert [await store.load(each) for each in app.saved_clusters.list()] == ([login] * 3 if is_saved else [])
+        window.view.navigator.show(app.opened[0])
         await until(banner.isHidden)

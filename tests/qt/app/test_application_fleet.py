@@ -15,7 +15,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.demo.embedded_gateway import EmbeddedGateway, embedded_gateway
 from helios_protocol.topics import Topic
-from tests.support.qt.app import make_cluster_manager
+from tests.support.qt.app import make_application
 from tests.support.waiting import until
 
 
@@ -31,12 +31,12 @@ def phases(opened: OpenCluster) -> set[Phase]:
 
 @pytest.mark.slow
 async def test_lost_gateway_affects_only_its_own_cluster(tmp_path: Path) -> None:
-    program = make_cluster_manager(tmp_path)
-    program.demo_options = DemoOptions(speed=5)
+    app = make_application(tmp_path)
+    app.demo_options = DemoOptions(speed=5)
     async with embedded_gateway(seed=1, speed=5) as steady, AsyncExitStack() as dying:
         mortal = await dying.enter_async_context(embedded_gateway(seed=2, speed=5))
-        demo = await program.fleet.open_demo()
-        healthy_cluster, lost_cluster = [await program.fleet.open(config_of(gateway)) for gateway in (steady, mortal)]
+        demo = await app.fleet.open_demo()
+        healthy_cluster, lost_cluster = [await app.fleet.open(config_of(gateway)) for gateway in (steady, mortal)]
         clusters = (demo, healthy_cluster, lost_cluster)
         await until(lambda: all(item.monitor is not None and item.monitor.state.health.leader for item in clusters))
         await dying.aclose()
@@ -45,7 +45,7 @@ async def test_lost_gateway_affects_only_its_own_cluster(tmp_path: Path) -> None
         log_end = healthy_cluster.monitor.log.end
         await until(lambda: healthy_cluster.monitor is not None and healthy_cluster.monitor.log.end > log_end + 5)
         assert phases(healthy_cluster) == phases(demo) == {Phase.LIVE}
-        await program.fleet.end()
+        await app.fleet.end()
     journals = sorted((tmp_path / "journals").glob("*.journal"))
     assert len(journals) == 3
     for journal in journals:
@@ -54,11 +54,12 @@ async def test_lost_gateway_affects_only_its_own_cluster(tmp_path: Path) -> None
 
 
 async def test_open_applies_saved_toggles(tmp_path: Path) -> None:
-    manager = make_cluster_manager(tmp_path)
+    app = make_application(tmp_path)
     topics = frozenset({Topic.LATENCY})
-    manager.saved_clusters.save(SavedCluster(id="prod", name="prod", addresses=("127.0.0.1:9",), topics=topics))
+    app.saved_clusters.save(SavedCluster(id="prod", name="prod", addresses=("127.0.0.1:9",), topics=topics))
 
-    cluster = await manager.open(ClusterConfig("prod", (parse_address("127.0.0.1:9"),), Credentials(), saved_id="prod"))
-    await manager.fleet.end()
+    await app.connect(ClusterConfig("prod", (parse_address("127.0.0.1:9"),), Credentials(), saved_id="prod"))
+    (cluster,) = app.opened
+    await app.shut_down()
 
     assert cluster.shown_config.topics == topics
