@@ -24,6 +24,7 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.text_utils import plural
 from helios_desktop.core.monitor.journaling import describe_run
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.seeding import apply_seed_history
 from helios_desktop.core.system.files import remove, remove_lock
 from helios_desktop.demo.demo_cluster import DemoOptions, demo_cluster
 from helios_system.tasks import Tasks
@@ -102,7 +103,7 @@ async def demo_history(options: DemoOptions) -> AsyncIterator[Path]:
             appender = await create_recording(path, config, time.time_ns(), TEMPORARY_FOLDER_HINT)
             monitor = Monitor(config, now_ns=time.time_ns, appender=appender)
             try:
-                await monitor.apply_seed_history()
+                await apply_seed_history(monitor)
             finally:
                 lost_records = await monitor.close_recording()
 

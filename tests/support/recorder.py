@@ -10,6 +10,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.poll_rate import Throttle
 from helios_desktop.service.config.schema import ClusterSettings
 from helios_desktop.service.overview import simulate
 from helios_desktop.service.recorder.observed_cluster import ObservedCluster
@@ -30,7 +31,7 @@ async def running_recorder(folder: Path, monkeypatch: pytest.MonkeyPatch, *names
         clusters = {}
         for number, name in enumerate(names):
             config = ClusterConfig(name, addresses, Credentials("admin", "admin123"), saved_id=f"cluster{number}")
-            clusters[name] = ObservedCluster(config, SettingsFile(folder))
+            clusters[name] = ObservedCluster(config, SettingsFile(folder), Throttle())
         recorder = Gateway(clusters, GatewayOptions(DEMO_ACCOUNTS, port=0))
         async with recorder.serving():
             yield recorder

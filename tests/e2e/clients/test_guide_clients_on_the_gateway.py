@@ -22,6 +22,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.poll_rate import Throttle
 from helios_desktop.service.recorder.observed_cluster import ObservedCluster
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
@@ -150,7 +151,7 @@ async def test_both_clients_survive_etcd_leader_kill(
     etcd = create_cluster(options=["--snapshot-count=5"])
     await etcd.start()
     addresses = tuple(parse_address(f"etcd://127.0.0.1:{member.port}") for member in etcd.members.values())
-    cluster = ObservedCluster(ClusterConfig("orders", addresses, Credentials()), SettingsFile(tmp_path))
+    cluster = ObservedCluster(ClusterConfig("orders", addresses, Credentials()), SettingsFile(tmp_path), Throttle())
     gateway = Gateway({"orders": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=PORT, limits=Limits(uptime_s=0.5)))
     async with (
         gateway.serving(),

@@ -22,6 +22,7 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.journaling import describe_run, journal_of, watch
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.poll_rate import Throttle
 from helios_desktop.service.config.schema import Config
 from helios_desktop.service.recorder import observed_cluster, readiness_checks
 from helios_desktop.service.recorder.factory import workload_of
@@ -66,7 +67,7 @@ async def orders(
 
 @asynccontextmanager
 async def serving(folder: Path, *configs: ClusterConfig) -> AsyncIterator[Gateway]:
-    clusters = {config.name: ObservedCluster(config, SettingsFile(folder)) for config in configs}
+    clusters = {config.name: ObservedCluster(config, SettingsFile(folder), Throttle()) for config in configs}
     gateway = Gateway(clusters, GatewayOptions(DEMO_ACCOUNTS, port=0), RecorderHealth(clusters, OverloadController()))
     async with gateway.serving():
         yield gateway
@@ -174,7 +175,7 @@ async def test_locked_journal_shows_in_systemd_page_and_heartbeat(
     monkeypatch.setenv("no_proxy", "*")
     other = JournalAppender(journal_of(orders, journal_folder()), describe_run(orders, make_clock()()))
     switch = Chat()
-    workload = workload_of({"orders": ObservedCluster(orders, SettingsFile())}, OverloadController())
+    workload = workload_of({"orders": ObservedCluster(orders, SettingsFile(), Throttle())}, OverloadController())
     gateway = Gateway(workload.clusters, GatewayOptions(DEMO_ACCOUNTS, port=0), workload.health)
     with closing(Manager(f"@helios-checks-{os.getpid()}")) as systemd:
         notifier = SystemdNotifier({"NOTIFY_SOCKET": systemd.path})
