@@ -53,7 +53,7 @@ class DemoCluster:
             Credentials(self.gateway.username, self.gateway.password),
             environment="DEMO",
             follows_members=True,
-            first_members=self.gateway.members(),
+            first_members=self.gateway.cluster.members(),
             seed_history=self.gateway.past,
         )
 
@@ -63,10 +63,10 @@ async def demo_cluster(options: DemoOptions) -> AsyncIterator[DemoCluster]:
     """Serve a simulated cluster on a free loopback port in the current event loop. Raises `OSError` on failure."""
     # Importing the gateway takes about 250 ms, so defer it until the window has been painted.
     from helios_desktop.demo.embedded_gateway import embedded_gateway  # noqa: PLC0415 - see above
-    from helios_desktop.demo.fault_client import DemoClient  # noqa: PLC0415 - see above
+    from helios_desktop.demo.fault_client import EmbeddedDemoClient  # noqa: PLC0415 - see above
 
     async with embedded_gateway(**asdict(options)) as gateway:
-        yield DemoCluster(gateway, DemoClient(gateway.url, gateway.username, gateway.password))
+        yield DemoCluster(gateway, EmbeddedDemoClient(gateway))
 
 
 def format_demo_error(error: OSError) -> str:

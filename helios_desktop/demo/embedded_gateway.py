@@ -2,7 +2,7 @@
 
 import secrets
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 
@@ -22,14 +22,14 @@ class EmbeddedGateway:
         url: The base URL, such as `http://127.0.0.1:41234`.
         username: The name of the only account, which is an admin.
         password: The account's randomly generated password.
-        members: Returns the names of the current nodes, running or not.
+        cluster: The simulated cluster.
         past: The generated history, or None if none was requested.
     """
 
     url: str
     username: str
     password: str = field(repr=False)
-    members: Callable[[], tuple[str, ...]] = field(repr=False)
+    cluster: SimulatedCluster = field(repr=False)
     past: DemoHistory | None
 
 
@@ -81,4 +81,4 @@ async def embedded_gateway(
     limits = Limits(ring_bytes=64 << 10)
     gateway = Gateway({"": cluster}, GatewayOptions(FixedAccounts({admin: password}), port=0, limits=limits))
     async with gateway.serving():
-        yield EmbeddedGateway(gateway.ports["node1"].url, admin.username, password, cluster.members, past)
+        yield EmbeddedGateway(gateway.ports["node1"].url, admin.username, password, cluster, past)

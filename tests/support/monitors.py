@@ -27,7 +27,7 @@ def demo_config(gateway: EmbeddedGateway) -> ClusterConfig:
     """Return the configuration for all nodes of a demo."""
     address = parse_address(gateway.url)
     credentials = Credentials(gateway.username, gateway.password)
-    return ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=gateway.members())
+    return ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=gateway.cluster.members())
 
 
 def demo_client(gateway: EmbeddedGateway) -> DemoClient:

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
-from typing import Final, Literal, NamedTuple
+from typing import Any, Final, Literal, NamedTuple
 
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QFrame, QGridLayout, QPushButton, QWidget
@@ -32,7 +32,11 @@ _MAX_NAMED_NODES: Final = 4
 Larger clusters show only node numbers, because a second row would shift the buttons below.
 """
 
-Command = Mapping[str, object]
+Command = Mapping[str, Any]
+
+_HEAL: Final[Command] = {"fault": "heal"}
+_NETWORK_FAULTS: Final = frozenset({"partition", "slow", "lose"})
+"""The kinds of fault that `_HEAL` clears."""
 
 
 class NodeFault(NamedTuple):
@@ -61,12 +65,18 @@ class NodeFault(NamedTuple):
         """Build the demo command that injects this fault into `node`."""
         return {**self.begin, self.key: [node] if self.key == "nodes" else node}
 
+    def matches(self, active: Command, node: str) -> bool:
+        """Return whether an active fault is of this kind and affects `node`."""
+        is_same_direction = active.get("one_way", False) == self.begin.get("one_way", False)
+        if active["fault"] != self.begin["fault"] or not is_same_direction:
+            return False
+        return node in active["nodes"] if self.key == "nodes" else node == active["node"]
+
 
 class DemoPanel(QWidget):
     """Side panel page that injects faults into the embedded demo gateway.
 
-    A fault stays active until its button is clicked again. Meanwhile, the button shows how long the fault has been
-    active.
+    The buttons show the simulator's state, which includes random faults and those that other clients injected.
 
     Args:
         view: Provides the cluster state and access to the demo.
@@ -82,9 +92,6 @@ class DemoPanel(QWidget):
         self._tasks = tasks
         view.source_changed.connect(self._follow_source)
         self._node = ""
-        self._active_faults: set[tuple[str, str]] = set()
-        """The (fault ID, node) pair of each active fault."""
-        self._speed = _SPEEDS[0]
 
         self.title = "Faults"
         self.nodes: dict[str, QPushButton] = {}
@@ -104,16 +111,9 @@ class DemoPanel(QWidget):
         self._build()
 
     def _follow_source(self) -> None:
-        """Refresh the panel after a source change.
-
-        If the source is a new demo cluster, also reset the speed and forget the active faults.
-        """
         if (demo := self._view.demo) is None:
             return
-        if demo.url != self.address.text():
-            self._speed = _SPEEDS[0]
-            self._active_faults.clear()
-            show_text(self.address, demo.url)
+        show_text(self.address, demo.url)
         show_text(self.error, "")
         self.refresh()
         self.refresh_leader()
@@ -129,10 +129,10 @@ class DemoPanel(QWidget):
             button.setChecked(node == self._node)
 
         for fault in FAULTS:
-            is_active = (fault.id, self._node) in self._active_faults
+            is_active = self._is_active(fault, self._node)
             text = fault.undo.format(node=self._node) if is_active else fault.name
             self.buttons[fault.id].show_state(text, is_active=is_active)
-        self.buttons["speed"].show_state(f"Speed: {self._speed}×")
+        self.buttons["speed"].show_state(f"Speed: {self._speed():g}×")
         show_text(self._node_heading, f"Commands to {self._node}")
         self.error.setVisible(bool(self.error.text()))
 
@@ -159,7 +159,7 @@ class DemoPanel(QWidget):
         for node in self._view.latest.nodes:
             for fault in FAULTS:
                 run = partial(self._toggle, fault, node)
-                is_on = (fault.id, node) in self._active_faults
+                is_on = self._is_active(fault, node)
                 yield entry(f"fault.{fault.id}.{node}", f"{fault.name}: {node}", run=run, is_on=is_on)
             for key in ("transfer", "snapshot", "remove"):
                 run = partial(self._send, [{"fault": key, "node": node}])
@@ -167,6 +167,15 @@ class DemoPanel(QWidget):
 
         for key in ("heal", "add"):
             yield entry(f"fault.{key}", self.buttons[key].text(), run=self.buttons[key].click)
+
+    def _active_faults(self) -> Sequence[Command]:
+        return () if self._view.demo is None else self._view.demo.active_faults()
+
+    def _is_active(self, fault: NodeFault, node: str) -> bool:
+        return any(fault.matches(active, node) for active in self._active_faults())
+
+    def _speed(self) -> float:
+        return next((active["factor"] for active in self._active_faults() if active["fault"] == "speed"), 1)
 
     def _stopped_node(self) -> str | None:
         state = self._view.latest
@@ -191,7 +200,6 @@ class DemoPanel(QWidget):
 
         if self._node not in self.nodes:
             self._node = nodes[0] if nodes else ""
-        self._active_faults = {(fault, node) for fault, node in self._active_faults if node in nodes}
 
     def _choose(self, node: str) -> None:
         self._node = node
@@ -203,67 +211,56 @@ class DemoPanel(QWidget):
         stopped = self._stopped_node()
         leader = self._view.latest.health.leader
         if stopped is not None:
-            self._send([{"fault": "start", "node": stopped}], lambda: self._active_faults.discard(("stop", stopped)))
+            self._send([{"fault": "start", "node": stopped}])
         elif leader is not None:
-            stop = {"fault": "stop", "node": leader}
-            self._send([stop], lambda: self._active_faults.add(("stop", leader)))
+            self._send([{"fault": "stop", "node": leader}])
 
     def _toggle(self, fault: NodeFault, node: str = "") -> None:
         """Toggle a fault on `node`, which defaults to the selected node."""
         node = node or self._node
-        key = fault.id, node
-        if key not in self._active_faults:
-            self._send([fault.command(node)], lambda: self._active_faults.add(key))
-            return
-
-        commands: list[Command]
-        if fault.end is not None:
-            commands = [{**fault.end, fault.key: node}]
+        if not self._is_active(fault, node):
+            self._send([fault.command(node)])
+        elif fault.end is not None:
+            self._send([{**fault.end, fault.key: node}])
         else:
-            # The network can only be healed as a whole, so re-inject the other faults afterwards.
-            commands = [{"fault": "heal"}]
-            faults_by_id = {fault.id: fault for fault in FAULTS}
-            for other_id, other_node in self._active_faults:
-                if (other_id, other_node) != key and other_id != "stop":
-                    commands.append(faults_by_id[other_id].command(other_node))
-        self._send(commands, lambda: self._active_faults.discard(key))
+            # A partition cannot be healed on its own, so re-inject the other network faults afterwards.
+            network_faults = [active for active in self._active_faults() if active["fault"] in _NETWORK_FAULTS]
+            self._send([_HEAL, *(active for active in network_faults if not fault.matches(active, node))])
 
     def _heal_all(self) -> None:
-        """Clear all network faults and start all stopped nodes."""
-        stopped = {node for name, node in self._active_faults if name == "stop"}
-        stopped |= {member.id for member in self._view.latest.health.members.values() if member.is_lost}
-        commands = [{"fault": "heal"}, *({"fault": "start", "node": node} for node in sorted(stopped))]
-        # A node that was only partitioned is already running, so ignore errors from starting it.
-        self._send(commands, self._active_faults.clear, is_strict=False)
+        commands = [_HEAL]
+        for active in self._active_faults():
+            match active["fault"]:
+                case "stop":
+                    commands.append({"fault": "start", "node": active["node"]})
+                case "freeze":
+                    commands.append({"fault": "thaw", "node": active["node"]})
+                case "slow_disk":
+                    commands.append({**active, "delay_ms": 0})
+                case "pause":
+                    commands.append({"fault": "resume"})
+        self._send(commands)
 
     def _change_speed(self) -> None:
-        speed = _SPEEDS[(_SPEEDS.index(self._speed) + 1) % len(_SPEEDS)]
-        self._send([{"fault": "speed", "factor": speed}], lambda: setattr(self, "_speed", speed))
+        speed = next((speed for speed in _SPEEDS if speed > self._speed()), _SPEEDS[0])
+        self._send([{"fault": "speed", "factor": speed}])
 
     def _send_to_node(self, fault: str) -> None:
         self._send([{"fault": fault, "node": self._node}])
 
-    def _send(
-        self, commands: Sequence[Command], on_success: Callable[[], object] = lambda: None, *, is_strict: bool = True
-    ) -> None:
+    def _send(self, commands: Sequence[Command]) -> None:
         if self._view.demo is not None:
-            self._tasks.start(self._send_all(self._view.demo, commands, on_success, is_strict=is_strict))
+            self._tasks.start(self._send_all(self._view.demo, commands))
 
-    async def _send_all(
-        self, demo: DemoAccess, commands: Sequence[Command], on_success: Callable[[], object], *, is_strict: bool
-    ) -> None:
+    async def _send_all(self, demo: DemoAccess, commands: Sequence[Command]) -> None:
         message = ""
-        for number, command in enumerate(commands):
+        for command in commands:
             try:
                 await demo.fault(command)
             except DemoError as error:
-                if is_strict or number == 0:
-                    message = str(error)
-                    break
+                message = str(error)
 
         if demo is self._view.demo:
-            if not message:
-                on_success()
             show_text(self.error, message)
             self.refresh()
 

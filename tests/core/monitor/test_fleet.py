@@ -13,7 +13,7 @@ from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor, OpenC
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.demo.fault_client import DemoClient
+from tests.support.fake_demo import FakeDemo
 from tests.support.waiting import until
 
 
@@ -63,7 +63,7 @@ class FleetWithoutNetwork:
             raise self.demo_error
         self.events.append("serve")
         try:
-            yield config_of("demo"), DemoClient("http://127.0.0.1:1", "admin", "pw")
+            yield config_of("demo"), FakeDemo()
         finally:
             self.events.append("served")
 

@@ -28,7 +28,8 @@ from helios_desktop.qt.widgets.heading import Headline
 from helios_desktop.qt.widgets.labels import Symbol
 from helios_gateway.simulation.engine.faults import Add, Start, Stop
 from helios_protocol.timestamps import NS
-from tests.support.fakes import FakeCluster, FakeDemo, SpyMonitor, show
+from tests.support.fake_demo import FakeDemo
+from tests.support.fakes import FakeCluster, SpyMonitor, show
 from tests.support.qt.simulated import FakeDemoCluster
 from tests.support.qt.user import click
 from tests.support.recordings import start_recorded_cluster, wait_until_written

@@ -8,7 +8,8 @@ from PySide6.QtGui import QGuiApplication
 
 from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.window.demo_panel import DemoPanel, FaultButton
-from tests.support.fakes import FakeCluster, FakeDemo, show, strict_tasks
+from tests.support.fake_demo import FakeDemo
+from tests.support.fakes import FakeCluster, show, strict_tasks
 from tests.support.qt.user import click
 from tests.support.waiting import until
 
@@ -48,7 +49,7 @@ async def test_ending_a_partition_keeps_the_other_faults(panel: DemoPanel, demo:
     demo.faults.clear()
     click(panel.buttons["partition"])
     await until(lambda: not is_on(panel.buttons["partition"]))
-    assert demo.faults == [{"fault": "heal"}, {"fault": "slow", "delay_ms": 200, "node": "node1"}]
+    assert demo.faults == [{"fault": "heal"}, {"fault": "slow", "delay_ms": 200, "node": "node1", "jitter_ms": 0}]
     click(panel.buttons["slow"])
     await until(lambda: not is_on(panel.buttons["slow"]))
     assert demo.faults[-1] == {"fault": "slow", "delay_ms": 0, "node": "node1"}
@@ -57,15 +58,40 @@ async def test_ending_a_partition_keeps_the_other_faults(panel: DemoPanel, demo:
     assert demo.faults[-1] == {"fault": "start", "node": "node1"}
 
 
-async def test_heal_all_ends_every_fault_and_starts_stopped_nodes(
-    panel: DemoPanel, demo: FakeDemo, live: FakeCluster
-) -> None:
-    click(panel.buttons["slow"])
-    await until(lambda: is_on(panel.buttons["slow"]))
-    live.frame("node3", "error", {"error": "Failed to retrieve cluster status", "node_stopped": True})
+@pytest.mark.parametrize(
+    "fault",
+    [
+        {"fault": "stop", "node": "node2"},
+        {"fault": "freeze", "node": "node2"},
+        {"fault": "slow_disk", "node": "node2", "delay_ms": 50},
+        {"fault": "partition", "nodes": ("node1", "node2"), "one_way": True},
+        {"fault": "slow", "node": None, "delay_ms": 50, "jitter_ms": 5},
+        {"fault": "lose", "node": "node2", "loss": 0.5},
+        {"fault": "pause"},
+    ],
+    ids=lambda fault: fault["fault"],
+)
+async def test_heal_all_clears_every_kind(panel: DemoPanel, demo: FakeDemo, fault: dict[str, object]) -> None:
+    await demo.fault(fault)
+    assert demo.active_faults() == [fault]
+
     click(panel.buttons["heal"])
-    await until(lambda: not is_on(panel.buttons["slow"]))
-    assert demo.faults[1:] == [{"fault": "heal"}, {"fault": "start", "node": "node3"}]
+
+    await until(lambda: not demo.active_faults())
+
+
+async def test_buttons_follow_another_client(panel: DemoPanel, demo: FakeDemo) -> None:
+    await demo.fault({"fault": "partition", "nodes": ["node1", "node2"], "one_way": True})
+    await demo.fault({"fault": "speed", "factor": 7})
+    panel.refresh()
+    assert [name for name, button in panel.buttons.items() if is_on(button)] == ["outbound"]
+    assert panel.buttons["speed"].text() == "Speed: 7×"
+
+    await demo.fault({"fault": "heal", "nodes": ["node1"]})
+    panel.refresh()
+    assert not any(map(is_on, panel.buttons.values()))
+    click(panel.nodes["node2"])
+    assert is_on(panel.buttons["outbound"])
 
 
 async def test_commands_are_sent_once(panel: DemoPanel, demo: FakeDemo) -> None:

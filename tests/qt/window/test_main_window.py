@@ -32,7 +32,8 @@ from helios_desktop.qt.connect.password_dialog import PasswordDialog
 from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
+from tests.support.fake_demo import FakeDemo
+from tests.support.fakes import FakeCluster, FakeHost, show
 from tests.support.qt.connection_checks import pass_all
 from tests.support.qt.graphs import stack
 from tests.support.qt.steps import choose_cluster_action, wait_for_selection, wait_for_timeline

@@ -6,7 +6,8 @@ from PySide6.QtTest import QTest
 
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import MIN_PX
-from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
+from tests.support.fake_demo import FakeDemo
+from tests.support.fakes import FakeCluster, FakeHost, show
 from tests.support.qt.user import choose_action, click
 from tests.support.waiting import until
 

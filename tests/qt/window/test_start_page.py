@@ -15,7 +15,8 @@ from helios_desktop.qt.clusters.start_page_rows import add_recording, recent_rec
 from helios_desktop.qt.commands.help_dialogs import DocsDialog
 from helios_desktop.qt.window import start_page
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
+from tests.support.fake_demo import FakeDemo
+from tests.support.fakes import FakeCluster, FakeHost, show
 from tests.support.long_history import record_days, zero_page
 from tests.support.qt import user
 from tests.support.qt.steps import choose_cluster_action

@@ -18,7 +18,8 @@ from helios_desktop.qt.window.all_clusters import AllClustersPage
 from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import SidePanel
-from tests.support.fakes import NS, FakeDemo, FakeHost, select_event
+from tests.support.fake_demo import FakeDemo
+from tests.support.fakes import NS, FakeHost, select_event
 from tests.support.qt.steps import wait_for_selection
 from tests.support.recordings import open_recorder, wait_until_written
 from tests.support.waiting import until

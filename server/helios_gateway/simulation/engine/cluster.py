@@ -2,6 +2,7 @@
 
 import random
 from collections import deque
+from collections.abc import Iterator
 from typing import Final
 
 from helios_gateway.simulation.engine.faults import (
@@ -113,6 +114,17 @@ class RaftCluster(World):
     def members(self) -> tuple[str, ...]:
         """Return the names of all nodes, running or not, in numeric order."""
         return tuple(sorted(self.servers, key=lambda node: int(node.removeprefix("node"))))
+
+    def active_faults(self) -> Iterator[ClusterFault]:
+        """Yield the process, disk and network faults that are in effect."""
+        for node, server in self.servers.items():
+            if server.raft is None:
+                yield Stop(node)
+            if server.is_frozen:
+                yield Freeze(node)
+            if server.disk_delay_s:
+                yield SlowDisk(node, server.disk_delay_s * 1e3)
+        yield from self.network.active_faults()
 
     # Operations
 

@@ -1,11 +1,13 @@
 """Simulated time, and a simulated network with delay, jitter, loss, duplication, reordering and partitions."""
 
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from heapq import heappop, heappush
 from typing import TypeVar
 
 from msgspec import Struct
+
+from helios_gateway.simulation.engine.faults import NetworkFault, PacketLoss, Partition, Slow
 
 Argument = TypeVar("Argument")
 
@@ -76,6 +78,7 @@ class Network:
     def __init__(self, profile: NetworkProfile, rng: random.Random) -> None:
         self._profile = profile
         self._random = rng.random
+        self._partitions: list[tuple[Partition, frozenset[str]]] = []  # each with the nodes on its other side
         self._blocked: set[tuple[str, str]] = set()
         self._delay_s: dict[str, tuple[float, float]] = {}  # (base delay, maximum jitter)
         self._loss: dict[str, float] = {}
@@ -84,6 +87,15 @@ class Network:
     def is_healthy(self) -> bool:
         """Whether no fault is active."""
         return not (self._blocked or self._delay_s or self._loss)
+
+    def active_faults(self) -> Iterator[NetworkFault]:
+        """Yield the partitions, delays and packet loss that are in effect."""
+        for partition, _others in self._partitions:
+            yield partition
+        for node, (delay_s, jitter_s) in self._delay_s.items():
+            yield Slow(delay_s * 1e3, node or None, jitter_s * 1e3)
+        for node, loss in self._loss.items():
+            yield PacketLoss(loss, node or None)
 
     def is_open(self, sender: str, receiver: str) -> bool:
         """Return True unless a partition blocks messages from `sender` to `receiver`."""
@@ -118,6 +130,9 @@ class Network:
 
     def partition(self, nodes: frozenset[str], others: frozenset[str], *, one_way: bool) -> None:
         """Drop all messages between `nodes` and `others`, or only messages from `nodes` if `one_way` is set."""
+        partition = Partition(tuple(sorted(nodes)), one_way)
+        if nodes and others and (partition, others) not in self._partitions:
+            self._partitions.append((partition, others))
         self._blocked.update((node, other) for node in nodes for other in others)
         if not one_way:
             self._blocked.update((other, node) for node in nodes for other in others)
@@ -147,12 +162,15 @@ class Network:
 
     def heal(self, nodes: frozenset[str] | None) -> None:
         """Clear partitions, delays and packet loss for `nodes`, or for the whole network if None."""
+        partitions = self._partitions
+        self._partitions = []
+        self._blocked.clear()
         if nodes is None:
-            self._blocked.clear()
             self._delay_s.clear()
             self._loss.clear()
         else:
-            self._blocked = {link for link in self._blocked if nodes.isdisjoint(link)}
+            for partition, others in partitions:
+                self.partition(frozenset(partition.nodes) - nodes, others - nodes, one_way=partition.one_way)
             for node in nodes:
                 self._delay_s.pop(node, None)
                 self._loss.pop(node, None)

@@ -130,6 +130,10 @@ class Simulation:
             self._inspect()
         return self._cluster.take_events()
 
+    def active_faults(self) -> list[ClusterFault]:
+        """Return the process, disk and network faults that are in effect."""
+        return list(self._cluster.active_faults())
+
     def members(self) -> tuple[str, ...]:
         """Return the names of all nodes, running or not, in numeric order."""
         return self._cluster.members()
