@@ -125,9 +125,7 @@ def summarize_checks(summary: RecordedSessions, curves: Sequence[Curves]) -> Ran
     members = _members_text(summary)
     leader = _leader_text(summary)
     writes = _writes_text(summary)
-    logged_ns = sum(
-        _overlap_ns(part, 0, part.end.logged_until_ns) for part in summary.sessions if part.end.logged_until_ns
-    )
+    logged_ns = sum(_overlap_ns(part, 0, part.logged_until_ns) for part in summary.sessions if part.logged_until_ns)
     if logged_ns:
         logged = f"For {age_text(logged_ns)} there are only logs, which show neither writes nor measurements."
         writes = f"{logged} After that: {writes[0].lower()}{writes[1:]}"

@@ -20,6 +20,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.address import Address, AddressError
+from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import Identity
 from helios_desktop.core.system.atomic_file import write_atomically
 from helios_desktop.core.system.threads import in_thread
@@ -83,7 +84,8 @@ class KnownMembers:
         """
         addresses = self._config.addresses
         same_server = (address for address in addresses if name.startswith(f"{address.host_and_port}/"))
-        template = next(chain(same_server, (address for address in addresses if not address.is_ssh), addresses))
+        usable = (address for address in addresses if not SOURCES[address.source].why_unsupported(address))
+        template = next(chain(same_server, usable, addresses))
         # A member reached through a Unix socket may list its peers by host and port.
         if template.is_socket and template.host.startswith(_SOCKET_STARTS) and not name.startswith(_SOCKET_STARTS):
             return replace(template, is_socket=False)

@@ -33,6 +33,7 @@ from helios_desktop.core.journal.writer import Item, Writer
 from helios_desktop.core.model.event_filter import TimeWindow
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.handover import before_shutdown, group_handovers, taken_over
+from helios_desktop.core.recordings.log_import import find_log_import
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
 from helios_desktop.core.recordings.seek import ReplayStep, replay_steps, restore_checkpoint
 from helios_desktop.core.system.version import program_version
@@ -281,9 +282,8 @@ def _write(writer: Writer, reader: JournalReader, parts: Sequence[TimeSlice], on
         run_writer.add_checkpoint()
 
     for part in parts:
-        observations: Iterator[Observation] = (
-            item for _seq, item in reader.observations(part.first_seq - 1, part.last_seq)
-        )
+        after = max(part.first_seq - 1, find_log_import(reader, part.run).last_seq)
+        observations: Iterator[Observation] = (item for _seq, item in reader.observations(after, part.last_seq))
         if part is not last:
             observations = before_shutdown(observations, part.last_ns)
         if part is not first:
