@@ -9,9 +9,9 @@ from helios_desktop.cli.output import json_text, print_message
 from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
-from helios_desktop.core.model.formatting import log_time_text
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.system.terminal import escaped, printable, unescaped
+from helios_desktop.core.text.formatting import log_time_text
 
 SEVERITY_SYMBOLS: Final = {Severity.INFO: " ", Severity.NOTICE: "•", Severity.WARNING: "!", Severity.CRITICAL: "✖"}
 _COLOURS: Final = {

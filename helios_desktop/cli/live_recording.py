@@ -19,13 +19,13 @@ from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.schema import is_supported
 from helios_desktop.core.journal.writer_thread import OpenResult
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.formatting import age_text, amount_text, size_text
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.text_utils import plural
 from helios_desktop.core.monitor.journaling import describe_run
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.seeding import apply_seed_history
 from helios_desktop.core.system.files import remove, remove_lock
+from helios_desktop.core.text.formatting import age_text, amount_text, size_text
+from helios_desktop.core.text.sentences import plural
 from helios_desktop.demo.demo_cluster import DemoOptions, demo_cluster
 from helios_system.tasks import Tasks
 

@@ -14,11 +14,11 @@ from helios_desktop.cli.prompt import CLEAR_LINE
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.model.event_filter import PatternError
-from helios_desktop.core.model.formatting import share_text
 from helios_desktop.core.system.atomic_file import ExportError
 from helios_desktop.core.system.command_line import OutputError, is_utf_8, write_output
 from helios_desktop.core.system.terminal import escaped, unescaped
 from helios_desktop.core.system.threads import Progress, run_with_progress
+from helios_desktop.core.text.formatting import share_text
 
 T = TypeVar("T")
 

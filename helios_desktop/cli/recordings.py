@@ -10,9 +10,9 @@ from helios_desktop.cli.time_options import TimeRange, resolve_and_report
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.model.event_filter import TimeWindow
-from helios_desktop.core.model.text_utils import plural
 from helios_desktop.core.recordings.time_parser import BeforeEnd, TimeParseError
 from helios_desktop.core.system.atomic_file import ExportError, check_writable
+from helios_desktop.core.text.sentences import plural
 from helios_system.compat import join_command
 
 

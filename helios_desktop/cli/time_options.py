@@ -14,7 +14,6 @@ import click
 
 from helios_desktop.cli.options import Callback, Decorator
 from helios_desktop.cli.output import print_message
-from helios_desktop.core.model.formatting import log_time_text, time_text
 from helios_desktop.core.recordings.time_parser import (
     DateAndTime,
     Instant,
@@ -24,6 +23,7 @@ from helios_desktop.core.recordings.time_parser import (
     parse_span,
     resolve,
 )
+from helios_desktop.core.text.formatting import log_time_text, time_text
 from helios_protocol.timestamps import DAY_NS, NS
 
 

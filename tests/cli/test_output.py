@@ -9,8 +9,8 @@ import pytest
 from helios_desktop.cli.event_format import line_formatter
 from helios_desktop.cli.output import json_text, write_all
 from helios_desktop.core.journal.events import plain_event
-from helios_desktop.core.model.formatting import duration_text, latency_text, signed_text
 from helios_desktop.core.system.terminal import EscapingStream
+from helios_desktop.core.text.formatting import duration_text, latency_text, signed_text
 from helios_protocol.timestamps import NS
 from tests.support.journals import frame
 

@@ -24,7 +24,7 @@ import json, os, sys, time
 import helios_desktop.cli.main
 for name in helios_desktop.cli.main.COMMANDS:
     helios_desktop.cli.main.load_command(name)
-import helios_desktop.core.monitor.common_check_steps
+import helios_desktop.core.connection_check.steps
 import helios_desktop.core.sources.helios.session
 import helios_gateway.gateway
 from helios_desktop.__main__ import main

@@ -35,7 +35,6 @@ from helios_desktop.core.export.formats import Format
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
-from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.observation import RECEIVING, tick
 from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor
 from helios_desktop.core.monitor.journal_lookup import apply_retention
@@ -44,6 +43,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.files import remove
+from helios_desktop.core.text.formatting import plain_numbers
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.core.timeline.timeline import read_timeline
 from helios_protocol.timestamps import NS

@@ -8,10 +8,10 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.model.formatting import TimeStyle
-from helios_desktop.qt.navigator import Navigator
+from helios_desktop.core.text.formatting import TimeStyle
+from helios_desktop.qt.navigation.navigator import Navigator
+from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.style.theme import DARK, apply_colours
-from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.captured_cluster import FakeGoCluster
 from tests.support.fake_demo import FakeDemo

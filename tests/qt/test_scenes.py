@@ -9,14 +9,14 @@ import pytest
 from PySide6.QtCore import QPoint, Qt
 from PySide6.QtWidgets import QApplication, QMenu
 
-from helios_desktop.core.model.formatting import TimeStyle, time_text
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.loader import RecordingLoader
+from helios_desktop.core.text.formatting import TimeStyle, time_text
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.graphs.time_range import RangeDialog
+from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
-from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic

@@ -8,8 +8,8 @@ from typing import Final
 
 import pytest
 
-from helios_desktop.core.model.formatting import TimeStyle, time_text
 from helios_desktop.core.model.observation import Kind
+from helios_desktop.core.text.formatting import TimeStyle, time_text
 from helios_desktop.qt.status.card_text import cards_of
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow

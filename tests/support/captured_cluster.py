@@ -8,8 +8,8 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
+from helios_desktop.core.text.formatting import TimeStyle, moment
 from helios_protocol.endpoints import RestCall
 from helios_protocol.subscription import PING_FRAME
 from tests.support.fakes import NS, FakeCluster

@@ -30,9 +30,9 @@ from helios_desktop.core.export.formats import FORMATS, Format, format_of
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.event_types import PERIODIC_OMITTED_NOTICE
-from helios_desktop.core.model.text_utils import names_text, plural
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.system.threads import Progress
+from helios_desktop.core.text.sentences import names_text, plural
 from helios_desktop.core.timeline.filter_syntax import FilterTextError, parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 

@@ -24,7 +24,6 @@ from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.files import RecordingError, check_recording
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
-from helios_desktop.core.model.formatting import log_time_text
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.monitor.clock import make_clock
@@ -36,6 +35,7 @@ from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import GatewaySource
 from helios_desktop.core.system.atomic_file import write_error
 from helios_desktop.core.system.threads import in_thread
+from helios_desktop.core.text.formatting import log_time_text
 from helios_protocol.timestamps import DAY_NS
 
 

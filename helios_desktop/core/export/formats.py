@@ -16,8 +16,8 @@ from helios_desktop.core.export.event_source import SourceReader
 from helios_desktop.core.export.markdown import markdown_header, markdown_lines
 from helios_desktop.core.export.metadata import ExportMetadata
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.formatting import moment, repeated_offset
 from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.text.formatting import moment, repeated_offset
 from helios_desktop.core.timeline.row import Row
 from helios_protocol.json_codec import DECODE_ERRORS
 from helios_protocol.timestamps import NS, format_timestamp

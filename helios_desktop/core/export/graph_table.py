@@ -9,7 +9,7 @@ from helios_desktop.core.export.csv_columns import spreadsheet_time, table_line
 from helios_desktop.core.graphs.periods import sender_at
 from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.journal.database import check_cancelled
-from helios_desktop.core.model.formatting import TimeStyle, moment, plain_numbers
+from helios_desktop.core.text.formatting import TimeStyle, moment, plain_numbers
 
 
 def graph_table(

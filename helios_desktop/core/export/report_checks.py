@@ -20,10 +20,10 @@ from helios_desktop.core.cluster.rules.rule import is_participating
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_charts import Curves
 from helios_desktop.core.export.report_sessions import RecordedPart, RecordedSessions
-from helios_desktop.core.model.formatting import UNKNOWN, age_text, count_text, total_length_text
 from helios_desktop.core.model.health import Reachability
-from helios_desktop.core.model.text_utils import members_text, names_text, plural
 from helios_desktop.core.model.times import RangeNs
+from helios_desktop.core.text.formatting import UNKNOWN, age_text, count_text, total_length_text
+from helios_desktop.core.text.sentences import members_text, names_text, plural
 from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 

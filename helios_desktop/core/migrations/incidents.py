@@ -7,7 +7,7 @@ from msgspec import Meta, Struct
 
 from helios_desktop.core.migrations.steps import JsonObject, Step, apply_steps
 from helios_desktop.core.model.event import SerializedBody
-from helios_desktop.core.model.formatting import length_text
+from helios_desktop.core.text.formatting import length_text
 from helios_protocol.timestamps import NS
 
 _MAX_COPIED_BYTES: Final = 1_000_000

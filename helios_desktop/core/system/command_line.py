@@ -11,7 +11,7 @@ from typing import Any, TextIO
 
 import click
 
-from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.text.formatting import plain_numbers
 from helios_system.compat import IS_WINDOWS
 
 

@@ -12,7 +12,7 @@ from contextlib import contextmanager, redirect_stderr, redirect_stdout
 from pathlib import Path
 from typing import Any, Final, TextIO
 
-from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.text.formatting import plain_numbers
 
 if sys.platform == "win32":
     import ctypes

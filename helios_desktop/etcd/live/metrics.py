@@ -11,7 +11,7 @@ from typing import Annotated, Final, NamedTuple
 from msgspec import Meta, Struct
 
 from helios_desktop.core.model.member_report import DiskWrites
-from helios_desktop.core.model.short_names import common_prefix
+from helios_desktop.core.text.short_names import common_prefix
 from helios_protocol.messages import MAX_INT64, Stats
 
 

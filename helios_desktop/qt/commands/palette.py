@@ -19,7 +19,7 @@ from PySide6.QtWidgets import (
 )
 from shiboken6 import isValid
 
-from helios_desktop.core.model.text_utils import plural
+from helios_desktop.core.text.sentences import plural
 from helios_desktop.qt.commands.palette_entries import (
     WORD_START,
     PaletteEntry,

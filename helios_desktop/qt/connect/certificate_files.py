@@ -3,9 +3,9 @@
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from helios_desktop.core.model.formatting import TimeStyle, date_text
 from helios_desktop.core.sources.net.tls import Tls, TrustError
 from helios_desktop.core.sources.net.x509 import read_pem
+from helios_desktop.core.text.formatting import TimeStyle, date_text
 from helios_protocol.timestamps import NS
 
 _MAX_BYTES: Final = 2**20

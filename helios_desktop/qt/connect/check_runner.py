@@ -10,13 +10,13 @@ from PySide6.QtGui import QColor, QFont, QFontMetricsF
 from PySide6.QtWidgets import QBoxLayout, QFrame, QSizePolicy, QWidget
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.connection_check.cluster import ClusterCheck
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.member_report import Role
-from helios_desktop.core.model.short_names import ShortNames, short_names
-from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.text.formatting import plain_numbers
+from helios_desktop.core.text.short_names import ShortNames, short_names
 from helios_desktop.qt.connect.check_summary import CheckSummary, SummaryRow, details_text, progress, summarise
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 from helios_desktop.qt.style.style_sheet import GAP, SMALL, SPACE, TITLE

@@ -9,7 +9,7 @@ from PySide6.QtGui import QImage, QPainter, QPen
 
 from helios_desktop.core.cluster.health.connectivity import PeerLink
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth
-from helios_desktop.core.model.short_names import short_names
+from helios_desktop.core.text.short_names import short_names
 from helios_desktop.qt.style.icons import ICON_PX, ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.theme import Theme, ui_font
 from helios_protocol.sorting import sorted_names

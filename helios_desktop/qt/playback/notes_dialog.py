@@ -8,7 +8,7 @@ from PySide6.QtGui import QKeySequence, QShortcut, QStandardItem, QStandardItemM
 from PySide6.QtWidgets import QHeaderView, QWidget
 
 from helios_desktop.core.journal.notes import Note
-from helios_desktop.core.model.formatting import TimeStyle, age_text, clock_style, date_time_text, zone_label
+from helios_desktop.core.text.formatting import TimeStyle, age_text, clock_style, date_time_text, zone_label
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import Dialog, DialogTable

@@ -21,10 +21,10 @@ from PySide6.QtWidgets import (
 )
 
 from helios_desktop.core.journal.files import CancelledError, RecordingError
-from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.system.threads import Progress, run_with_progress
+from helios_desktop.core.text.formatting import TimeStyle, moment
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import ModalDialog, add_row

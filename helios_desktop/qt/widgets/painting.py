@@ -7,8 +7,8 @@ from typing import Final
 from PySide6.QtCore import QPointF, QRectF, Qt
 from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPainterStateGuard, QPen, QPolygonF
 
-from helios_desktop.core.model.short_names import ShortNames
 from helios_desktop.core.model.times import RangeS
+from helios_desktop.core.text.short_names import ShortNames
 from helios_desktop.qt.style.style_sheet import BODY, RADIUS, SMALL
 from helios_desktop.qt.style.theme import Theme, text_colour_on, ui_font
 

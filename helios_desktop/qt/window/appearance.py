@@ -7,7 +7,7 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.settings import ThemeChoice
 from helios_desktop.core.config.settings_file import SettingsError
-from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.text.formatting import TimeStyle
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import THEMES, Theme, apply_colours, system_theme

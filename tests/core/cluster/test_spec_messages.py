@@ -8,9 +8,9 @@ import pytest
 from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.history.series import Stat
 from helios_desktop.core.graphs.samples import value_at
-from helios_desktop.core.model.change_text import describe_change
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.polling import messages_to_poll
+from helios_desktop.core.timeline.change_text import describe_change
 from tests.support.reducer_driver import NS, ReducerDriver, types
 from tests.support.spec_messages import GATEWAY, SpecDriver, reconnect, restart
 from tests.support.spec_server import EXAMPLES

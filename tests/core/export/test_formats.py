@@ -14,7 +14,7 @@ from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.exporter import ExportRequest, write_export
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.export.markdown import TABLE_HEAD
-from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.text.formatting import plain_numbers
 from helios_desktop.core.timeline.grouping import group_repeats
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 from helios_desktop.core.timeline.timeline import read_timeline

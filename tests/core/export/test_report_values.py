@@ -9,8 +9,8 @@ from zoneinfo import ZoneInfo
 import pytest
 
 from helios_desktop.core.export.report import write_report
-from helios_desktop.core.model.formatting import TimeFormatter
-from helios_desktop.core.model.text_utils import names_text
+from helios_desktop.core.text.formatting import TimeFormatter
+from helios_desktop.core.text.sentences import names_text
 from helios_protocol.timestamps import NS
 from tests.support.examples import IS_FUZZING
 from tests.support.reducer_driver import THREE, latency, peer, three_node_driver

@@ -8,10 +8,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.model.times import TimeBounds
+from helios_desktop.core.text.formatting import plain_numbers
 from helios_desktop.core.timeline.filter_syntax import filter_text, parse_filter
 from helios_desktop.core.timeline.grouping import REPEAT_NS, group_repeats, most_important, unbundled
 from helios_desktop.core.timeline.row import Query, Row, RowKind

@@ -11,9 +11,9 @@ from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Clue, Incident
+from helios_desktop.core.text.formatting import length_text
 from helios_desktop.core.timeline.incident_description import IncidentDescription, describe_incident
 from helios_protocol.timestamps import NS
 from tests.core.cluster.incidents.wording import check_wording

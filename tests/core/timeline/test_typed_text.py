@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from helios_desktop.core.export.csv_columns import spreadsheet_time
 from helios_desktop.core.export.formats import log_line
 from helios_desktop.core.model.event_filter import TextMatcher
-from helios_desktop.core.model.formatting import TimeFormatter, date_time_text, log_time_text, moment
 from helios_desktop.core.recordings.time_parser import parse_instant, resolve
+from helios_desktop.core.text.formatting import TimeFormatter, date_time_text, log_time_text, moment
 from helios_desktop.core.timeline.filter_syntax import filter_text, parse_filter
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.timestamps import NS, format_timestamp

@@ -20,8 +20,8 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.connection_check.server import check
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_change
-from helios_desktop.core.monitor.connection_check import check
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
 from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.sources.source import SessionOptions

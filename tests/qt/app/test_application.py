@@ -21,8 +21,8 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.qt.app.application import Application
-from helios_desktop.qt.clusters.start_page_rows import recent_recordings
 from helios_desktop.qt.connect.config_builder import make_config
+from helios_desktop.qt.start_page.rows import recent_recordings
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_desktop.qt.window.main_window import MainWindow

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.text.formatting import TimeStyle
 from helios_desktop.qt.commands.palette_entries import TitleIndex, normalize, time_entries
 from helios_protocol.timestamps import NS
 

@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator
 import pytest
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.model.formatting import time_text
+from helios_desktop.core.text.formatting import time_text
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import NS, format_timestamp

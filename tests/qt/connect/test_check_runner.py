@@ -9,8 +9,8 @@ from PySide6.QtWidgets import QApplication, QWidget
 from shiboken6 import isValid
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
+from helios_desktop.core.connection_check.cluster import ClusterCheck
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.failures import Failure
@@ -241,7 +241,7 @@ async def test_internal_error_is_reported(qapp: QApplication, host: FakeHost) ->
 async def test_real_gateway_check_lists_members(
     qapp: QApplication, host: FakeHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("helios_desktop.core.monitor.cluster_check._is_complete", lambda state: state.health.members)
+    monkeypatch.setattr("helios_desktop.core.connection_check.cluster._is_complete", lambda state: state.health.members)
     async with embedded_gateway(seed=4) as gateway:
         driver = DialogDriver(host, run_check=ClusterCheck.run)
         driver.fill(gateway.url, (gateway.username, gateway.password))

@@ -8,8 +8,8 @@ import pytest
 import trustme
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.connection_check.cluster import ClusterCheck
 from helios_desktop.core.model.observation import Cause, Diagnosis
-from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.check_results import CheckStep, Outcome
 from helios_desktop.core.sources.net.credentials import Credentials

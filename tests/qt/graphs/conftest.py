@@ -6,7 +6,7 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.panel import GraphsPanel
-from helios_desktop.qt.view_context import ViewContext
+from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_system.tasks import Tasks
 
 

@@ -7,8 +7,8 @@ from typing import Any, NamedTuple
 from PySide6.QtGui import QColor, QFontMetricsF, QImage, QPainter
 
 from helios_desktop.core.graphs.axes import TimeScale
-from helios_desktop.core.model.formatting import TimeStyle
-from helios_desktop.core.model.short_names import short_names
+from helios_desktop.core.text.formatting import TimeStyle
+from helios_desktop.core.text.short_names import short_names
 from helios_desktop.qt.graphs.graph_layout import GraphStyle
 from helios_desktop.qt.style.dimensions import Dimensions
 from helios_desktop.qt.style.theme import DARK

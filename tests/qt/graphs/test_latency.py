@@ -6,8 +6,8 @@ from PySide6.QtWidgets import QComboBox
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.style import dimensions
-from helios_desktop.qt.view_context import ViewContext
 from helios_protocol.topics import ALL_TOPICS, Topic
 from helios_system.tasks import Tasks
 from tests.support.fakes import NS, START_S, FakeCluster, show

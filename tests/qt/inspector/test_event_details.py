@@ -8,16 +8,16 @@ from PySide6.QtTest import QSignalSpy
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.text.formatting import TimeStyle
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.qt.inspector.details_page import MAX_CHARACTERS, pretty
 from helios_desktop.qt.inspector.event_details import EventDetails
-from helios_desktop.qt.navigator import Navigator
+from helios_desktop.qt.navigation.navigator import Navigator
+from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.style.theme import DARK, LIGHT
-from helios_desktop.qt.view_context import ViewContext
 from helios_gateway.simulation.engine.faults import Start, Stop
 from helios_system.tasks import Tasks
 from tests.support.fakes import FakeCluster, select_event, show, strict_tasks, view_of

@@ -14,13 +14,13 @@ from shiboken6 import isValid
 
 from helios_desktop.core.journal.files import CancelledError
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.model.formatting import TimeStyle, date_time_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.system.atomic_file import ExportCancelled
 from helios_desktop.core.system.threads import is_cancelled
-from helios_desktop.qt.clusters.start_page_rows import recent_recordings
+from helios_desktop.core.text.formatting import TimeStyle, date_time_text
 from helios_desktop.qt.playback.save_dialog import SaveDialog, time_span_options
+from helios_desktop.qt.start_page.rows import recent_recordings
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, FakeCluster, show

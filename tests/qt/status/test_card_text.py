@@ -5,10 +5,10 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState
 from helios_desktop.core.model.event import Gap
-from helios_desktop.core.model.formatting import UNKNOWN, TimeStyle
 from helios_desktop.core.model.health import ClusterHealth, Finding, Health, MemberHealth, Reachability
 from helios_desktop.core.model.member_report import Capabilities, Measurement, Role, Sourced
 from helios_desktop.core.model.observation import Kind, Observation, Phase
+from helios_desktop.core.text.formatting import UNKNOWN, TimeStyle
 from helios_desktop.qt.status.card_text import Card, CardValue, cards_of
 from helios_protocol.messages import Snapshot
 from helios_protocol.topics import Topic

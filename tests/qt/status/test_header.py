@@ -11,7 +11,6 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.member_report import ListedMember
 from helios_desktop.core.model.observation import Cause, Phase
@@ -19,10 +18,11 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
+from helios_desktop.core.text.formatting import TimeStyle
+from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.status.header import Header, headline_of
 from helios_desktop.qt.style import dimensions
 from helios_desktop.qt.style.theme import DARK, LIGHT, apply_style_sheet
-from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.heading import Headline
 from helios_desktop.qt.widgets.labels import Symbol

@@ -11,11 +11,11 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.status.card_text import Card, CardValue
 from helios_desktop.qt.status.node_cards import NodeCard, NodeCards
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.labels import Symbol
 from helios_gateway.simulation.engine.faults import Partition, Start, Stop
 from helios_protocol.topics import ALL_TOPICS, Topic

@@ -23,19 +23,19 @@ from helios_desktop.core.export.formats import Format
 from helios_desktop.core.export.markdown import TABLE_HEAD, markdown_line
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.formatting import TimeStyle, count_text, size_text
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.text.formatting import TimeStyle, count_text, size_text
 from helios_desktop.core.timeline.filter_syntax import parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind, event_row
 from helios_desktop.core.timeline.timeline import Timeline
-from helios_desktop.qt.navigator import Navigator
+from helios_desktop.qt.navigation.navigator import Navigator
+from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import MAX_COPIED, ExportDialog
-from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.base_save_dialog import default_path
 from helios_protocol.messages import PeerChange, ServerError
 from tests.core.timeline.streams import play_stream

@@ -11,11 +11,11 @@ from PySide6.QtTest import QSignalSpy
 from PySide6.QtWidgets import QApplication, QMenu, QToolTip
 
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.text.formatting import TimeStyle
 from helios_desktop.core.timeline.row import Query, RowKind
-from helios_desktop.qt.navigator import UNREADABLE
+from helios_desktop.qt.navigation.navigator import UNREADABLE
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.loader import STEP
 from helios_desktop.qt.timeline.panel import TimelinePanel

@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.state import NodeState
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.qt.connect.config_builder import guess_gateway
-from helios_desktop.qt.view_context import ViewContext
+from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.window.banner import Banner
 from tests.support.fakes import FakeCluster, show, view_of
 from tests.support.qt.user import fill, leave

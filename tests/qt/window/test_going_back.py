@@ -10,8 +10,8 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.timeline.row import Query
-from helios_desktop.qt.navigation_state import MIN_RANGE_S, NavigationState, clamp_range
-from helios_desktop.qt.navigator import SelectedTime
+from helios_desktop.qt.navigation.navigator import SelectedTime
+from helios_desktop.qt.navigation.state import MIN_RANGE_S, NavigationState, clamp_range
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.incidents import incident_of

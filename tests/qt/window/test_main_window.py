@@ -21,8 +21,8 @@ from PySide6.QtWidgets import (
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.connection_check.cluster import ClusterCheck
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
-from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.commands.commands import format_shortcut
 from helios_desktop.qt.commands.palette_entries import action_entries

@@ -18,10 +18,10 @@ from PySide6.QtWidgets import (
 )
 
 from helios_desktop import qt
+from helios_desktop.qt.inspector.demo_panel import DemoPanel
 from helios_desktop.qt.inspector.details_page import DetailsPage
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.dialogs import OpenFileDialog
-from helios_desktop.qt.window.demo_panel import DemoPanel
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.tools.gallery.panels import SHOWN
 

@@ -4,9 +4,9 @@ import pytest
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QLineEdit
 
-from helios_desktop.core.model.formatting import minute_text
 from helios_desktop.core.monitor.feeds import RelayedFeed
 from helios_desktop.core.monitor.journal_lookup import key_of
+from helios_desktop.core.text.formatting import minute_text
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, FakeCluster, FakeHost
 from tests.support.qt.user import choose, press

@@ -11,11 +11,11 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QGraphicsOpacityEffect
 
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.seek import members_at
-from helios_desktop.qt import navigator
-from helios_desktop.qt.navigator import NOT_RECORDED, UNREADABLE
+from helios_desktop.core.text.formatting import TimeStyle
+from helios_desktop.qt.navigation import navigator
+from helios_desktop.qt.navigation.navigator import NOT_RECORDED, UNREADABLE
 from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow

@@ -2,8 +2,8 @@
 
 from msgspec.structs import asdict
 
-from helios_desktop.core.monitor.cluster_check import ClusterCheck
-from helios_desktop.core.monitor.connection_check import check_plan
+from helios_desktop.core.connection_check.cluster import ClusterCheck
+from helios_desktop.core.connection_check.server import check_plan
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome, failed
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import MEMBER, SERVER, Failure

@@ -3,8 +3,8 @@
 from typing import Any
 
 from helios_desktop.core.journal.appender import JournalAppender
-from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.model.observation import Kind, Observation, Phase
+from helios_desktop.core.text.formatting import TimeStyle, moment
 from helios_gateway.backend import NO_STATUS, NodeEvent, NodeStarted, NodeStopped, Notice
 from helios_gateway.simulation.engine.faults import AdvanceTime, Fault
 from helios_gateway.simulation.engine.raft_interface import RaftSettings

@@ -3,7 +3,7 @@
 from PySide6.QtWidgets import QApplication, QMenu
 
 from helios_desktop.core.timeline.row import RowKind
-from helios_desktop.qt.navigator import LOADING
+from helios_desktop.qt.navigation.navigator import LOADING
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.qt.graphs import ensure_drawn, pixel_at_time

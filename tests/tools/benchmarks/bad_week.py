@@ -23,7 +23,7 @@ from helios_desktop.core.system.process import tune
 from helios_desktop.plugins import register_plugins
 from helios_desktop.qt.app import startup
 from helios_desktop.qt.graphs.time_range import LENGTHS_S
-from helios_desktop.qt.navigator import LOADING
+from helios_desktop.qt.navigation.navigator import LOADING
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import NS
 from tests.support.qt import user

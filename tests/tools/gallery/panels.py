@@ -9,14 +9,15 @@ from typing import Final, NamedTuple
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
+from helios_desktop.core.connection_check.cluster import ClusterCheck
 from helios_desktop.core.graphs.definitions import standard_graphs
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Diagnosis
-from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.net.endpoint import Question
 from helios_desktop.core.sources.net.failures import Failure
+from helios_desktop.qt.clusters.all_clusters import AllClustersPage
 from helios_desktop.qt.commands.help_dialogs import DocsDialog
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
@@ -27,22 +28,21 @@ from helios_desktop.qt.graphs.graph_list import GraphList
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.threshold_dialog import ThresholdDialog
 from helios_desktop.qt.graphs.time_range import RangeDialog
-from helios_desktop.qt.navigation_state import SidePage
+from helios_desktop.qt.inspector.side_panel import SidePanel
+from helios_desktop.qt.navigation.state import SidePage
 from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.playback.notes_dialog import NotesDialog
 from helios_desktop.qt.playback.save_dialog import SaveDialog
 from helios_desktop.qt.settings.settings_dialog import SettingsDialog
+from helios_desktop.qt.start_page.page import StartPage
 from helios_desktop.qt.status.header import Header
 from helios_desktop.qt.status.node_cards import NodeCards
 from helios_desktop.qt.subscriptions.toggles import SubscriptionsBar
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
-from helios_desktop.qt.window.all_clusters import AllClustersPage
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_desktop.qt.window.side_panel import SidePanel
-from helios_desktop.qt.window.start_page import StartPage
 from helios_system.tasks import Tasks
 from tests.support.qt.connection_checks import add_results
 from tests.support.qt.steps import wait_for_selection

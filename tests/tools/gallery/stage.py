@@ -12,12 +12,12 @@ from PySide6.QtWidgets import QApplication, QWidget
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.notes import new_note
+from helios_desktop.qt.clusters.all_clusters import AllClustersPage
 from helios_desktop.qt.commands.palette import Palette
+from helios_desktop.qt.inspector.side_panel import SidePanel
 from helios_desktop.qt.style.theme import Theme
-from helios_desktop.qt.window.all_clusters import AllClustersPage
 from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_desktop.qt.window.side_panel import SidePanel
 from tests.support.fake_demo import FakeDemo
 from tests.support.fakes import NS, FakeHost, select_event
 from tests.support.qt.steps import wait_for_selection

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.model.member_report import DataHash, Sourced
-from helios_desktop.core.model.text_utils import names_text
+from helios_desktop.core.text.sentences import names_text
 from helios_protocol.sorting import sorted_names
 
 

@@ -12,9 +12,9 @@ from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, sanitize_line
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.incident import Fault, Incident
-from helios_desktop.core.model.text_utils import as_sentence
+from helios_desktop.core.text.formatting import length_text
+from helios_desktop.core.text.sentences import as_sentence
 from helios_protocol.timestamps import DurationNs, EpochNs
 
 END_UNKNOWN: Final = "end unknown"

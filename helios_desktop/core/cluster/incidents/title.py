@@ -5,8 +5,8 @@ from itertools import chain, groupby, pairwise
 from typing import Final
 
 from helios_desktop.core.cluster.rules.catalog import RULES
-from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.incident import EndReason, Fault, Title, nodes_of
+from helios_desktop.core.text.formatting import length_text
 from helios_protocol.timestamps import NS
 
 _MAX_PARTS: Final = 3

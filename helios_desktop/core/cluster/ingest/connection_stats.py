@@ -17,7 +17,6 @@ from helios_desktop.core.cluster.state import (
     Traffic,
 )
 from helios_desktop.core.model.event import ConnectionEvent, Event, Gap, sanitize_line
-from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.member_report import Sourced
 from helios_desktop.core.model.observation import (
     FAILED,
@@ -30,6 +29,7 @@ from helios_desktop.core.model.observation import (
     Phase,
 )
 from helios_desktop.core.sources.reader import ParseResult
+from helios_desktop.core.text.formatting import age_text
 from helios_protocol.message_types import CHANGE_BODIES, topic_of
 from helios_protocol.messages import Malformed, Unknown
 from helios_protocol.timestamps import NS, EpochNs

@@ -14,7 +14,6 @@ import aiohttp
 from aiohttp import hdrs
 from aiohttp.abc import ResolveResult
 
-from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.endpoint import Endpoint
@@ -25,6 +24,7 @@ from helios_desktop.core.sources.net.proxy_detection import interception, is_web
 from helios_desktop.core.sources.net.redaction import Redactor
 from helios_desktop.core.sources.net.tls_diagnosis import diagnose, diagnose_closed
 from helios_desktop.core.system.version import PROGRAM, program_version
+from helios_desktop.core.text.formatting import size_text
 from helios_system.sockets import client_socket
 
 CONNECT_TIMEOUT_S: Final = 10.0

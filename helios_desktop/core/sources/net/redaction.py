@@ -9,8 +9,8 @@ from urllib.parse import quote, quote_plus
 
 import msgspec
 
-from helios_desktop.core.model.short_names import common_prefix
 from helios_desktop.core.sources.net.failures import detail_of
+from helios_desktop.core.text.short_names import common_prefix
 from helios_protocol.json_codec import decode_as
 from helios_protocol.messages import Malformed
 

@@ -6,7 +6,6 @@ import time
 from contextlib import suppress
 from typing import Final
 
-from helios_desktop.core.model.formatting import TimeStyle, date_time_text
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
@@ -14,6 +13,7 @@ from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, NO_TL
 from helios_desktop.core.sources.net.streams import Receiver, certificate_of, open_stream
 from helios_desktop.core.sources.net.tls import HTTP_1, Tls, TrustError, client_certificate
 from helios_desktop.core.system.certificates import VerifyFailure, verify_failure
+from helios_desktop.core.text.formatting import TimeStyle, date_time_text
 from helios_protocol.timestamps import NS
 from helios_system.timeouts import wait_at_most
 

@@ -13,9 +13,9 @@ from grpclib.exceptions import GRPCError, StreamTerminatedError
 from grpclib.protocol import H2Protocol
 from h2.config import H2Configuration
 
-from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.core.text.formatting import size_text
 from helios_desktop.etcd.live.connector import Connector, PortConnection
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.proxy_detection import find_http_1_proxy

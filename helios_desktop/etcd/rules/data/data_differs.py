@@ -13,7 +13,7 @@ from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.member_report import MemberReport
-from helios_desktop.core.model.text_utils import plural
+from helios_desktop.core.text.sentences import plural
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.metrics import find_alarm
 from helios_protocol.sorting import sorted_names

@@ -9,9 +9,9 @@ from typing import Final
 
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Scope, Step, is_measured
-from helios_desktop.core.model.formatting import count_text, rough_age_text, size_text
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.member_report import MemberReport, Usage
+from helios_desktop.core.text.formatting import count_text, rough_age_text, size_text
 from helios_desktop.etcd.rules.metrics import measured_members
 from helios_desktop.etcd.rules.trend import steady_growth
 from helios_protocol.timestamps import NS

@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Clue
-from helios_desktop.core.model.text_utils import members_text
+from helios_desktop.core.text.sentences import members_text
 from helios_desktop.etcd.rules import procedures
 from helios_protocol.timestamps import NS
 

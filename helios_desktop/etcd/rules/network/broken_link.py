@@ -14,7 +14,7 @@ from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Graph, Rule,
 from helios_desktop.core.model.health import Finding, Writes
 from helios_desktop.core.model.incident import STABLE_NS
 from helios_desktop.core.model.member_report import MemberReport
-from helios_desktop.core.model.text_utils import plural
+from helios_desktop.core.text.sentences import plural
 from helios_desktop.etcd.rules.metrics import measured_members, streak
 from helios_protocol.timestamps import NS
 

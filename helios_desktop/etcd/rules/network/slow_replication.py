@@ -24,9 +24,9 @@ from helios_desktop.core.cluster.health.symptoms import (
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.network import slow_replication
 from helios_desktop.core.cluster.rules.rule import has_round_trips, is_participating
-from helios_desktop.core.model.formatting import latency_text, two_digits
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.member_report import PeerRoundTrip, Sourced
+from helios_desktop.core.text.formatting import latency_text, two_digits
 from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 

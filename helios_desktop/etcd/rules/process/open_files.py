@@ -10,9 +10,9 @@ from typing import Final
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Scope, Step
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.member_report import RESERVED_FILES, Measurement, MemberReport
+from helios_desktop.core.text.formatting import count_text
 from helios_desktop.etcd.rules.metrics import measured_members
 
 _NEAR_PERCENT: Final = 80

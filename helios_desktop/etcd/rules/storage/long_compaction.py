@@ -12,9 +12,9 @@ from typing import Final
 from helios_desktop.core.cluster.health.symptoms import is_behind
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_measured
-from helios_desktop.core.model.formatting import count_text, latency_text
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.member_report import Measurement, MemberReport
+from helios_desktop.core.text.formatting import count_text, latency_text
 from helios_desktop.etcd.rules.metrics import measured_members, per_second, start_ns
 from helios_protocol.timestamps import NS
 

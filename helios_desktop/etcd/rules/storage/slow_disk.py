@@ -15,11 +15,11 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.health.symptoms import HICCUP_MS, STARVED_MS, is_starved
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_participating
-from helios_desktop.core.model.formatting import age_text, count_text, latency_text, two_digits
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.member_report import DiskWrites, Measurement, MemberReport
-from helios_desktop.core.model.text_utils import plural
+from helios_desktop.core.text.formatting import age_text, count_text, latency_text, two_digits
+from helios_desktop.core.text.sentences import plural
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.metrics import measured_members, per_second, start_ns
 from helios_protocol.timestamps import NS

@@ -6,9 +6,9 @@ from typing import Final
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.thresholds import EXPIRES_DAYS
+from helios_desktop.core.text.formatting import age_text
 from helios_protocol.timestamps import DAY_NS, NS, format_timestamp
 
 URGENT_DAYS: Final = 7  # heuristic: the renewal cannot wait for another week

@@ -2,7 +2,7 @@
 
 import pytest
 
-from helios_desktop.core.model.formatting import MB
+from helios_desktop.core.text.formatting import MB
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 

@@ -1,6 +1,6 @@
 """Tests for detecting watcher leaks. The lab recordings cover fast leaks."""
 
-from helios_desktop.core.model.formatting import MB
+from helios_desktop.core.text.formatting import MB
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 

@@ -5,7 +5,7 @@ from collections.abc import Callable
 import pytest
 
 from helios_desktop.core.cluster.incidents.advice import steps
-from helios_desktop.core.model.formatting import MB
+from helios_desktop.core.text.formatting import MB
 from tests.support.etcd.fake_cluster import QUOTA, FakeEtcdCluster
 
 pytestmark = pytest.mark.slow

@@ -13,8 +13,8 @@ from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.cluster.state import LeadershipSpan
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
-from helios_desktop.core.model.text_utils import members_text
 from helios_desktop.core.model.thresholds import FLAPPING_ELECTIONS, FLAPPING_NS
+from helios_desktop.core.text.sentences import members_text
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:

@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.health.leader import find_elections
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.text_utils import as_sentence
+from helios_desktop.core.text.sentences import as_sentence
 from helios_protocol.timestamps import NS
 
 _RECENT_NS: Final = 7 * NS  # heuristic: writes pause a few seconds before an election

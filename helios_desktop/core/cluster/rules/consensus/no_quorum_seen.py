@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.rules.lost_members import unchanged_index_clues
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.member_report import Role
-from helios_desktop.core.model.text_utils import members_text
+from helios_desktop.core.text.sentences import members_text
 from helios_protocol.sorting import sorted_names
 
 

@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.data.commit_regressed import find_regressions, has_leader_no_snapshot
 from helios_desktop.core.cluster.rules.rule import Rule, Step
-from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding, Health, Writes
+from helios_desktop.core.text.formatting import count_text
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:

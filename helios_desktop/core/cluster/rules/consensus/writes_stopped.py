@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step, ToolQuery
 from helios_desktop.core.model.health import Finding, Health, Writes
-from helios_desktop.core.model.text_utils import members_text
+from helios_desktop.core.text.sentences import members_text
 from helios_protocol.sorting import sorted_names
 
 

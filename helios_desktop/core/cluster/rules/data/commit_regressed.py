@@ -4,10 +4,10 @@ from collections.abc import Callable, Iterator
 
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Step
-from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding, Health, Writes
 from helios_desktop.core.model.incident import FindingSpan
 from helios_desktop.core.model.member_report import Role
+from helios_desktop.core.text.formatting import count_text
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:

@@ -6,8 +6,8 @@ from typing import Final
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, is_participating
 from helios_desktop.core.cluster.rules.statuses import trailing_run
-from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding
+from helios_desktop.core.text.formatting import count_text
 from helios_protocol.timestamps import NS
 
 _STUCK_NS: Final = 9 * NS // 2

@@ -6,7 +6,7 @@ from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Writes
 from helios_desktop.core.model.incident import FAILED_CLUE, Clue
-from helios_desktop.core.model.text_utils import members_text
+from helios_desktop.core.text.sentences import members_text
 from helios_protocol.sorting import sorted_names
 
 

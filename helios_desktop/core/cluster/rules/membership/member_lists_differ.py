@@ -12,8 +12,8 @@ from helios_desktop.core.cluster.rules.local_membership import VARIANTS, local_c
 from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step, ToolQuery
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.member_report import ListedMember
-from helios_desktop.core.model.text_utils import members_text
 from helios_desktop.core.model.thresholds import PLANNED_NS
+from helios_desktop.core.text.sentences import members_text
 from helios_protocol.timestamps import NS, EpochNs
 
 _GRACE_NS: Final = 6 * NS

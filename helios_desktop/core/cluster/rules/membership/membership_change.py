@@ -12,8 +12,8 @@ from helios_desktop.core.cluster.state import MemberChange
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.member_report import Role
-from helios_desktop.core.model.text_utils import members_text
 from helios_desktop.core.model.thresholds import CHANGE_PAUSE_NS, PLANNED_NS
+from helios_desktop.core.text.sentences import members_text
 from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 

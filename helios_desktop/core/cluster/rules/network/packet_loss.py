@@ -15,8 +15,8 @@ from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.network.blame import blame
 from helios_desktop.core.cluster.rules.network.dropouts import dropouts_ns
 from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Rule, Step, has_round_trips, is_participating
-from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.core.model.health import Finding
+from helios_desktop.core.text.formatting import with_unit
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:

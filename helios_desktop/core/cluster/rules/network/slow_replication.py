@@ -14,9 +14,9 @@ from helios_desktop.core.cluster.health.round_trips import find_intervals, is_fa
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.network.blame import blame
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, has_round_trips
-from helios_desktop.core.model.formatting import latency_text, two_digits
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.text.formatting import latency_text, two_digits
 from helios_protocol.timestamps import EpochNs
 
 

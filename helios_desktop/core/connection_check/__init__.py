@@ -1,0 +1,1 @@
+"""Step-by-step connection tests for `check` and the Connect dialog."""

@@ -1,0 +1,1 @@
+"""Formatting of numbers, times, names and sentences."""

@@ -1,0 +1,1 @@
+"""The displayed cluster, page and time, which all panels share."""

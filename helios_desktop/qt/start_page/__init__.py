@@ -1,0 +1,1 @@
+"""The start page, with its saved clusters and recent recordings."""

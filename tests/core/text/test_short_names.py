@@ -1,0 +1,40 @@
+"""Tests for shortening member names while keeping them distinct."""
+
+import pytest
+
+from helios_desktop.core.text.short_names import short_names
+
+DOMAIN = "eu-west-1.compute.internal"
+AWS = [f"ip-10-0-12-214.{DOMAIN}", f"ip-10-0-13-87.{DOMAIN}"]
+
+
+@pytest.mark.parametrize(
+    ("names", "domain", "first"),
+    [
+        (AWS, DOMAIN, "ip-10-0-12-214"),
+        (AWS[:1], DOMAIN, "ip-10-0-12-214"),
+        (["etcd.a.example.com", "etcd.b.example.com"], "example.com", "etcd.a"),
+        (["a.example.com", "b"], "", "a.example.com"),
+        (["10.0.1.5", "10.0.2.5"], "", "10.0.1.5"),
+        (["10.0.1.5:2379", "10.0.2.5:2379"], "", "10.0.1.5:2379"),
+        (["node1", "node2"], "", "node1"),
+    ],
+)
+def test_shared_domain_is_dropped(names: list[str], domain: str, first: str) -> None:
+    short = short_names(names)
+    assert short.domain == domain
+    assert short.of(names[0]) == first
+    assert short.label == (domain and f"*.{domain}")
+
+
+def test_sentence_keeps_its_punctuation_and_other_domains() -> None:
+    text = f"{AWS[0]}'s disk is slow, says {AWS[1]}. Ask x.{DOMAIN}.org."
+    assert short_names(AWS).shorten(text) == f"ip-10-0-12-214's disk is slow, says ip-10-0-13-87. Ask x.{DOMAIN}.org."
+
+
+@pytest.mark.parametrize(
+    ("width", "expected"), [(30, "production-etcd-a-primary"), (12, "…d-a-primary"), (6, "…a-pr…")]
+)
+def test_common_prefix_is_cut_before_the_difference(width: int, expected: str) -> None:
+    names = ["production-etcd-a-primary", "production-etcd-b-primary"]
+    assert short_names(names).fit(names[0], lambda text: len(text) <= width) == expected
