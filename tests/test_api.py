@@ -17,7 +17,10 @@ from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.faults import Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from tests.support.files import FIXTURES
+from tests.support.spec_server import spec_server
 from tests.support.waiting import until
+from tests.tools.texts import as_journal
 
 PAGE = Path(__file__).parents[1] / "docs/reference/python.md"
 
@@ -123,3 +126,30 @@ def test_docs_cover_public_api() -> None:
         public = getattr(api, name)
         for field in re.findall(r"`([a-z_]+)(?:\(\))?`", fields):
             assert hasattr(public, field) or field in public.__annotations__, f"{name}.{field}"
+
+
+def test_incidents_have_no_typographic_spaces(tmp_path: Path) -> None:
+    recording = as_journal(FIXTURES / "etcd" / "slow_disk_election.jsonl", tmp_path)
+
+    incidents = api.read_recording(recording).incidents
+
+    texts = [incident.text() for incident in incidents]
+    durations = [outage.text for incident in incidents for outage in incident.outages]
+    everything = repr((incidents, texts, durations))
+    assert re.search(r"\d m?s", everything)
+    assert r"\xa0" not in everything
+
+
+async def test_server_text_stays_as_sent() -> None:
+    sent = "waited 5\xa0ms for 1\xa0000 entries"
+    async with spec_server() as server:
+        server.has_login = False
+        async with connect(server.url) as cluster:
+            events = cluster.events()
+            await server.broadcast({"type": "error", "data": {"error": sent}})
+            while (event := await anext(events)).type != "error":
+                pass
+
+    record = api.event_record(event)
+    assert record["data"] == {"error": sent}
+    assert sent in str(record["summary"])

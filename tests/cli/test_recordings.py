@@ -294,7 +294,7 @@ async def test_job_shows_progress_on_a_terminal() -> None:
         return 1
 
     assert await run_job(work, "writing", err=err) == 1
-    assert "helios-desktop: writing 42 %" in err.getvalue()
+    assert "helios-desktop: writing 42%" in err.getvalue()
     assert err.getvalue().endswith("\r\x1b[K")
 
 

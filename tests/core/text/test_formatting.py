@@ -80,7 +80,7 @@ def near(*borders: float) -> st.SearchStrategy[float]:
         (size_text(61_400, 2**31), "61.4 kB of 2.15 GB"),
         (count_text(-12_345), "-12 345"),
         (short_count_text(12_345_678_901), "12.3 G"),
-        (share_text(82.4), "82 %"),
+        (share_text(82.4), "82%"),
     ],
 )
 def test_amounts_and_durations_have_one_format(text: str, expected: str) -> None:

@@ -195,7 +195,7 @@ def test_leader_commit_ignores_newer_follower(live: FakeCluster) -> None:
     live.wait(1)
     live.status("node2", commit=104_300)
 
-    assert " ".join(leader_values(live)["Commit"].text.split()) == "104 221"
+    assert " ".join(leader_values(live)["Commit"].text.split()) == "104,221"
 
 
 def test_follower_without_commit_index(live: FakeCluster) -> None:

@@ -47,7 +47,7 @@ def test_leader_card_without_observed_election(nodes: NodeCards, view: ViewConte
     assert not leader.is_lost
     assert (
         " ".join(leader.text.split())
-        == "node1: Leader, Term 4, Commit 104 221, Applied 104 221, Lag 0, Uptime —, Last snapshot —"
+        == "node1: Leader, Term 4, Commit 104,221, Applied 104,221, Lag 0, Uptime —, Last snapshot —"
     )
 
 

@@ -218,7 +218,7 @@ _ETCD: Final = SavedCluster(id="", name="k8s-prod", addresses=("https://10.0.12.
 
 SHOWN: Final = (
     Panel(FRAME, "Window", MainWindow, _of(lambda stage: stage.window), ALL | WHOLE),
-    # A laptop at 200 %.
+    # A laptop at 200%.
     Panel(FRAME, "Window of 960 × 540", MainWindow, _sized(960, 540), SOME | {"no-quorum"}),
     Panel(FRAME, "Window of 1440 × 900", MainWindow, _sized(1440, 900), WHOLE),
     Panel(FRAME, "Window of 1920 × 1080", MainWindow, _sized(1920, 1080), WHOLE),

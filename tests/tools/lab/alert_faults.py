@@ -79,7 +79,7 @@ async def monitor_behind_slow_link(lab: Lab) -> None:
 async def monitor_behind_lossy_link(lab: Lab) -> None:
     wire = Wire(MONITOR)
     leader, *_ = await _watch(lab)
-    lab.begin("the monitor's own link gets a round trip of 300 ms, and loses 3 % of its packets")
+    lab.begin("the monitor's own link gets a round trip of 300 ms, and loses 3% of its packets")
     wire.round_trip_s = 0.3
     wire.loss = 0.03
     await lab.hold(leader)

@@ -281,7 +281,7 @@ async def monitor_rejected_by_followers(lab: Lab) -> None:
 async def packet_loss(lab: Lab) -> None:
     await lab.build()
     leader, *_ = await lab.watch()
-    lab.begin("20 % of the packets between all members are lost", involved=lab.members)
+    lab.begin("20% of the packets between all members are lost", involved=lab.members)
     cut(combinations(lab.members, 2), "numgen random mod 100 < 20 drop")
     await lab.hold_and_heal(leader)
 

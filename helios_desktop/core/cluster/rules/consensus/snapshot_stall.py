@@ -12,7 +12,6 @@ from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.data.commit_regressed import find_regressions, has_leader_no_snapshot
 from helios_desktop.core.cluster.rules.rule import Rule, Step
 from helios_desktop.core.model.health import Finding, Health, Writes
-from helios_desktop.core.text.formatting import count_text
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:
@@ -34,7 +33,7 @@ def _find(context: RuleContext) -> Iterator[Finding]:
     elif context.writes.writes is Writes.STOPPED and status.log_end is not None and status.commit_index is not None:
         is_ongoing = earlier is not None and earlier.value == status.commit_index
         if status.has_log_restarted or is_ongoing:
-            index = count_text(status.commit_index)
+            index = status.commit_index
             yield Finding(
                 text=f"The log of {leader} began at 1 again. Commits resume when it passes {index}.",
                 level=Health.CRITICAL,

@@ -7,7 +7,6 @@ from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Step
 from helios_desktop.core.model.health import Finding, Health, Writes
 from helios_desktop.core.model.incident import FindingSpan
 from helios_desktop.core.model.member_report import Role
-from helios_desktop.core.text.formatting import count_text
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:
@@ -57,11 +56,11 @@ def find_regressions(context: RuleContext, last_finding: Callable[[str], Finding
         if earlier is not None or report.started_ns is None or report.started_ns.at_ns >= statuses[-2].at_ns:
             yield Finding(
                 nodes=(node,),
-                text=f"{node} reports the commit index {count_text(indices[-1])}, without a restart.",
+                text=f"{node} reports the commit index {indices[-1]}, without a restart.",
                 level=Health.CRITICAL,
                 evidence=report.status.observation,
                 since_ns=statuses[-2].at_ns,
-                detail=count_text(highest),
+                detail=str(highest),
                 value=highest,
             )
 
