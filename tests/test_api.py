@@ -145,10 +145,11 @@ async def test_server_text_stays_as_sent() -> None:
     async with spec_server() as server:
         server.has_login = False
         async with connect(server.url) as cluster:
-            events = cluster.events()
-            await server.broadcast({"type": "error", "data": {"error": sent}})
-            while (event := await anext(events)).type != "error":
-                pass
+            errors = (event async for event in cluster.events() if event.type == "error")
+            receiving = asyncio.ensure_future(anext(errors))
+            await server.push("error", {"error": sent})
+            event = await receiving
+            await errors.aclose()
 
     record = api.event_record(event)
     assert record["data"] == {"error": sent}

@@ -22,7 +22,6 @@ _COLOURS: Final = {
 }
 _DIM: Final = "\x1b[2m"
 _RESET: Final = "\x1b[0m"
-_INFERRED_SYMBOL: Final = "ƒ"
 _TYPE_WIDTH: Final = 18
 _MAX_TYPE_CHARACTERS: Final = 64
 _MAX_NAME_WIDTH: Final = 32
@@ -86,7 +85,7 @@ class EventFormatter:
         self._name_width = max(self._name_width, len(name) + (0 if event.node else _NODE_WIDTH))
         name = name.ljust(self._name_width)
         event_type = printable(event.type)[:_MAX_TYPE_CHARACTERS].ljust(_TYPE_WIDTH)
-        text = escaped(f"{_INFERRED_SYMBOL} {summary(event)}" if event.is_derived else summary(event))
+        text = escaped(f"{summary(event)} (inferred)" if event.is_derived else summary(event))
         if self._is_coloured:
             event_type = _coloured(event_type, _COLOURS[event.severity])
         start = line_start(event.at_ns, event.severity, self._zone, is_coloured=self._is_coloured)

@@ -149,7 +149,7 @@ def out(help_text: str, *, allows_dash: bool = False) -> Decorator:
 
     def refuse_dash(context: click.Context, _option: click.Parameter, path: Path) -> Path:
         if path == STANDARD_OUTPUT and not (allows_dash or context.resilient_parsing):
-            raise click.BadParameter("“-” is not a file. To write to the terminal or a pipe, use “tail”.")
+            raise click.BadParameter("“-” is not a file. To write to the terminal or a pipe, use `tail`.")
         return path
 
     return click.option("--out", "path", metavar="FILE", type=FILE, required=True, callback=refuse_dash, help=help_text)

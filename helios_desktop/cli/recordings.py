@@ -50,7 +50,7 @@ def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> TimeWin
     if begin_ns >= end_ns or begin_ns > last_ns or end_ns <= first_ns:
         command = join_command(["helios-desktop", "info", str(path)])
         raise CommandError(
-            ExitCode.FAILURE, f"There is no data in this time range in {path}. “{command}” shows the times."
+            ExitCode.FAILURE, f"There is no data in this time range in {path}. `{command}` shows the times."
         )
     return TimeWindow(since_ns, until_ns)
 

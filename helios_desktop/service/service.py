@@ -350,7 +350,7 @@ async def _open_workload(config: Config, secrets: Mapping[str, str], access: Sou
         if workload := await plugin(config, secrets, access):
             return workload
     if config.cluster.sources:
-        raise SourceError("this build cannot watch real clusters: leave out --cluster to serve the simulation")
+        raise SourceError("this build cannot monitor real clusters: omit --cluster to serve the simulation")
     return Workload({"": simulate(config.cluster)})
 
 

@@ -12,5 +12,5 @@ async def test_rejected_fault_raises_with_the_reason() -> None:
         client = DemoClient(gateway.url, gateway.username, gateway.password)
         stop = {"fault": "stop", "node": "node3"}
         await client.fault(stop)
-        with pytest.raises(DemoError, match=r"^The demo server rejected the fault: node3 is not running$"):
+        with pytest.raises(DemoError, match=r"^The demo gateway rejected the fault: node3 is not running$"):
             await client.fault(stop)

@@ -71,7 +71,7 @@ _WORDS: Final = {
     "nodes": "the member",
     "node": "the member",
     "is": "is",
-    "watched": "the watched part of the cluster",
+    "watched": "the monitored part of the cluster",
     "ends": "the two members",
     "peers": "the other members",
     "at": "that time",

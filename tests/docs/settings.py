@@ -13,7 +13,7 @@ take effect immediately.
 SERVER_HEAD = """\
 # Server configuration
 
-To configure the recorder or the demo server, pass a TOML file to `helios-gateway --config FILE`. Environment variables
+To configure the recorder or the demo gateway, pass a TOML file to `helios-gateway --config FILE`. Environment variables
 such as `HELIOS_GATEWAY_SERVER_PORT` override the file. Use `--check-config` to validate the configuration; errors list
 the accepted values. Keys marked ↻ are reloaded on SIGHUP.
 """

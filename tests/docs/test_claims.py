@@ -38,7 +38,7 @@ def test_no_file_advises_to_install_by_name() -> None:
     [
         "`pip install\nhelios-desktop` is enough",
         "Run python -m pip install --user -U 'Helios_Desktop==0.1'.",
-        "install helios-desktop[nats], or leave out --nats",
+        "install helios-desktop[nats], or omit --nats",
         "Run pipx install helios-desktop.",
         "uv tool install helios-desktop",
         "uvx helios-desktop",

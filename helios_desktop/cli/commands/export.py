@@ -83,7 +83,7 @@ _PRINT_CHUNK_SIZE: Final = 1_000_000  # characters
 _FORMAT_NAMES: Final = FORMATS | {"jsonl": Format.EVENTS}
 _SOURCE_HELP: Final = (
     "SOURCE is a recording, or the name or address of a cluster with recorded history. "
-    "For --user, TLS and --demo, see “helios-desktop --help”."
+    "For --user, TLS and --demo, see `helios-desktop --help`."
 )
 export_options: Final = shared.combined(
     [

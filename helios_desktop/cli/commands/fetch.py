@@ -187,7 +187,7 @@ async def _fetch_all(
 
 def _command_error(failure: Failure) -> CommandError:
     if failure.cause is Cause.NOT_FOUND:
-        summary = "This server is not a recorder. Only helios-gateway --cluster keeps a history."
+        summary = "This gateway is not a recorder. Only helios-gateway --cluster keeps a history."
         return CommandError(ExitCode.FAILURE, summary)
     message = failure.message()
     return CommandError(exit_code_for(failure.cause), f"{message.summary} {message.next_step}")

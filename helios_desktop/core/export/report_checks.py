@@ -207,12 +207,12 @@ def _members_text(summary: RecordedSessions) -> str:
     sentences = []
     if steady_nodes := [node for node in seen_nodes if not unknown_ns[node]]:
         when = "whenever observed" if summary.no_data else "throughout"  # nothing is known about the gaps
-        sentences.append(f"{members_text(steady_nodes)} took part {when}.")
+        sentences.append(f"{members_text(steady_nodes)} participated {when}.")
     if partly_seen_nodes := [node for node in seen_nodes if unknown_ns[node]]:
         longest = age_text(max(unknown_ns.values()))
-        sentences.append(f"For up to {longest}, it is unknown whether {members_text(partly_seen_nodes)} took part.")
+        sentences.append(f"For up to {longest}, it is unknown whether {members_text(partly_seen_nodes)} participated.")
     if unseen_nodes := [node for node in nodes if not known_ns[node]]:
-        sentences.append(f"It is unknown whether {members_text(unseen_nodes)} took part.")
+        sentences.append(f"It is unknown whether {members_text(unseen_nodes)} participated.")
 
     monitored_nodes = {observer.node for session in summary.sessions for observer in session.end.observers.values()}
     if unmonitored_nodes := [node for node in seen_nodes if node not in monitored_nodes]:

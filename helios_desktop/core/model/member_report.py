@@ -95,8 +95,7 @@ class Capabilities(Struct, frozen=True, gc=False):
     """A server's features and quirks. Other code checks these instead of the source type.
 
     Attributes:
-        server: The noun for this server in user-facing text: "member", or "server" for a gateway, recorder or demo
-            server.
+        server: The stored kind of server: "member", or "server" for a gateway or recorder. See `noun`.
         is_own_process: Whether the server and the member are the same process, and so stop together.
         lists_servers: Whether the member list includes server addresses, so that one address suffices for discovery.
         detects_freeze: Whether a hung process can be told apart from a network problem. If so, a hang is reported as
@@ -143,6 +142,11 @@ class Capabilities(Struct, frozen=True, gc=False):
     dialect: str = ""
     without_metrics: str = ""
     tool: ToolAccess | None = None
+
+    @property
+    def noun(self) -> str:
+        """User-facing term for this server: "member" for etcd, "gateway" for Helios."""
+        return "member" if self.server == "member" else "gateway"
 
     def role_text(self, role: Role) -> str:
         """Return a role's display name in lower case, such as "follower".

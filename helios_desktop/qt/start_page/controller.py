@@ -92,7 +92,7 @@ class StartController:
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the action that opens the example etcd incident, or an empty tuple if etcd support is missing."""
-        text = "Open the example o&f an etcd incident"
+        text = "Open e&xample recording"
         action = Action(
             "recording.example", text, self._show_example, MenuSection.DEMO, synonyms="slow disk", is_for_etcd=True
         )

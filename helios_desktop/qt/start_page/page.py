@@ -100,7 +100,7 @@ class StartPage(QWidget):
         self._choices = self.demo, self.connect_, self.recording
         self.tutorial = _make_link("Tutorial")
         self.guide = _make_link("User guide")
-        self.example = _make_link("An example recording")
+        self.example = _make_link("Open example recording")
 
         self.saved_clusters: list[SavedClusterRow] = []
         self.recordings: list[RecordingRow] = []

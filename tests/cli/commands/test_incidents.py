@@ -107,7 +107,7 @@ async def test_recording_without_incidents_says_what_was_checked(tmp_path: Path)
     first, second = err.getvalue().splitlines()
     assert out.getvalue() == ""
     assert first.startswith("helios-desktop: no incidents in ")
-    assert "node1, node2 and node3 took part throughout. The leader was node1 in term 1" in first
+    assert "node1, node2 and node3 participated throughout. The leader was node1 in term 1" in first
     assert second == "helios-desktop: Disks, database and load were not measured."
 
 

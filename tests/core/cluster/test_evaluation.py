@@ -61,7 +61,7 @@ def test_everything_is_unknown_after_the_reports_expire() -> None:
     assert health.level == Health.UNKNOWN
     assert health.leader is None
     assert health.tolerance is None
-    assert health.detail == "No server is reporting. It is unknown whether writes work."
+    assert health.detail == "No gateway is reporting. It is unknown whether writes work."
 
 
 def test_state_without_ticks_is_stale() -> None:

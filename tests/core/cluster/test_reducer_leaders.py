@@ -12,7 +12,7 @@ from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Cause, Phase
 from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, three_node_driver, types
 
-NO_LEADER = "no watched node has a leader"
+NO_LEADER = "no monitored node has a leader"
 
 
 def test_three_reports_are_merged_with_one_leader_event() -> None:

@@ -97,7 +97,7 @@ def test_monitoring_only_removed_nodes_is_gap_and_alert(is_restarted: bool, are_
     report(driver, () if are_off else THREE, NEW)
     assert open_gaps(driver) == ["unwatched"]
     assert driver.state.blind_spans[-1].until_ns is None
-    assert alerts(driver) == [driver.state.health.headline] == ["No present member is watched"]
+    assert alerts(driver) == [driver.state.health.headline] == ["No current node is monitored"]
 
     report(driver, NEW, NEW)
     assert open_gaps(driver) == alerts(driver) == []

@@ -24,9 +24,7 @@ def test_only_gateways_that_sent_data_have_a_line() -> None:
     driver.phase("gw1:8443", Phase.POLLING, Cause.SOCKET_BLOCKED)
     driver.phase("gw2:8443", Phase.BACKOFF, Cause.REFUSED)
     driver.rest("gw1:8443", RestCall.STATUS, go_status_data("node1", "Leader", 3, 5, THREE))
-    assert quality_lines(driver.state) == [
-        "gw1:8443 (node1): 0 messages, about 0 dropped, 0 notifications, 1 REST response"
-    ]
+    assert quality_lines(driver.state) == ["gw1:8443 (node1): 0 messages, about 0 dropped, 1 REST response"]
 
 
 def test_part_of_a_recording_has_only_the_gaps_of_its_time(tmp_path: Path) -> None:
@@ -59,7 +57,7 @@ def test_counts_are_listed_and_summed_over_sessions() -> None:
     (line,) = quality_lines(state)
     assert " ".join(line.split()) == (
         "a: 90 messages, 8 dropped, 2 malformed, 3 of unknown type, 4 partially parsed, 5 out of order, 1 gap, "
-        "6 notifications, 7 changes inferred, clock skew +250 ms"
+        "7 changes inferred, clock skew +250 ms"
     )
     totals = merged_quality([state, state, ClusterState(observers={"a": ObserverState("a")})])["gateways"]["a"]
     expected = {"messages": 180, "lost": 16, "lost_estimated": None, "protocol": None, "clock_offset_ms": 250}

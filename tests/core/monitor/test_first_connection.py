@@ -172,7 +172,7 @@ def test_other_messages_do_not_replace_the_status(text: str) -> None:
 
 def test_error_message_of_the_gateway_is_shown() -> None:
     connection = Play().phase(Phase.SYNCING).phase(Phase.LIVE).frame(STOPPED).connection
-    assert "(the server sent: node1 is stopped)" in connection.timeout_failure().summary
+    assert "(the gateway sent: node1 is stopped)" in connection.timeout_failure().summary
     assert connection.timeout_failure().kind is FailureKind.NO_STATUS
 
 
@@ -229,7 +229,7 @@ def test_failure_of_all_gateways_has_a_line_per_gateway() -> None:
     failure = play.phase(Phase.BACKOFF, Cause.REFUSED).connection.failure
     assert failure is not None
     head, first, second = failure.summary.splitlines()
-    assert head == "No status from any of 2 servers:"
+    assert head == "No status from any of 2 gateways:"
     assert first.startswith(f"  {A}: {REFUSED}")
     assert second.startswith(f"  {B}: Connected, but")
 

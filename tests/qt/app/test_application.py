@@ -120,7 +120,7 @@ async def test_full_range_is_restored_after_incident(app: Application, window: M
     replay = window.view.source
     scale = window.panels.charts.scale
     assert isinstance(replay, Replay)
-    assert window.panels.header.range.text() == "Everything"
+    assert window.panels.header.range.text() == "All time"
     assert (scale.since_ns, scale.until_ns) == pytest.approx((replay.first_ns, replay.last_ns), abs=10**6)
 
 

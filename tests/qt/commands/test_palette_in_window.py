@@ -58,8 +58,8 @@ async def test_metric_and_kind_of_rpc_show_their_graphs(stage: Stage, live: Fake
 
 
 async def test_time_range_is_chosen(stage: Stage) -> None:
-    run(stage.window, "Everything")
-    await until(lambda: stage.window.panels.header.range.text() == "Everything")
+    run(stage.window, "All time")
+    await until(lambda: stage.window.panels.header.range.text() == "All time")
 
 
 async def test_go_menu_accepts_a_pasted_timestamp(stage: Stage) -> None:

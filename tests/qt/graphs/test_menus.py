@@ -100,7 +100,7 @@ async def test_copy_uses_hovered_or_first_graph(panel: GraphsPanel, actions: Gra
 
 def test_palette_reveals_graph_if_only_one_fits(panel: GraphsPanel, actions: GraphActions) -> None:
     palette = {entry.title: entry for entry in actions.palette_entries()}
-    assert palette.keys() & {"Last 5\xa0min", "Everything", "Commits"} == {"Last 5\xa0min", "Everything"}
+    assert palette.keys() & {"Last 5\xa0min", "All time", "Commits"} == {"Last 5\xa0min", "All time"}
 
     panel.set_heights(1, 100)
     panel.view.navigator.open_node("node2")

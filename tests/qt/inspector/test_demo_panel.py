@@ -107,7 +107,7 @@ async def test_commands_are_sent_once(panel: DemoPanel, demo: FakeDemo) -> None:
 
 
 async def test_refused_command_is_explained_and_changes_nothing(panel: DemoPanel, demo: FakeDemo) -> None:
-    demo.error = "The demo server rejected the fault: node: is the last voter"
+    demo.error = "The demo gateway rejected the fault: node: is the last voter"
     click(panel.buttons["speed"])
     await until(lambda: panel.error.text() == demo.error)
     assert panel.buttons["speed"].text() == "Speed: 1×"

@@ -85,7 +85,7 @@ async def test_event_is_explained_with_where_to_look(page: EventDetails, recorde
     select_event(page._view, numbers_of(recorded, "leader_lost")[0])
     await until(lambda: "Loading…" not in text_of(page))
     assert page.title.startswith("node1 lost leadership")
-    assert "check the log of node1 around 22:15:10 UTC" in text_of(page)
+    assert "check node1's log around 22:15:10 UTC" in text_of(page)
 
 
 @pytest.mark.slow

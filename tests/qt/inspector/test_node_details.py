@@ -60,7 +60,7 @@ def test_leader_that_reports_on_no_peer_is_not_quoted(qtbot: QtBot, fake: FakeCl
     page = page_of(qtbot, fake, "node3")
     summary, source, heading, *_rest = page.text.plain_text.splitlines()
     assert summary.startswith("node3 is not responding.")
-    assert "took part" not in summary
+    assert "participated" not in summary
     assert (source, heading) == ("Inferred by Helios Desktop.", "What to do")
     assert reports(page)[:-1] == ["node3", "Follower, term 4. Its leader is node1."]
 

@@ -197,7 +197,7 @@ def test_time_ranges_show_their_end() -> None:
     assert [choice.text for choice in default_options] == [
         "Last 5 minutes",
         "Last 30 minutes",
-        "Everything recorded",
+        "All time",
     ]
     assert default_options[0].span == (now_ns - 300 * NS, now_ns + 1)
     assert default_options[0].detail == "until 2023-11-14 22:13:20 UTC"

@@ -286,7 +286,7 @@ def background_of(header: Header, part: QWidget) -> QColor:
 def test_paused_top_bar_differs_from_live(header: Header, view: ViewContext, live: FakeCluster) -> None:
     stop = ToolButton("Stop the leader")
     pause = header.pause
-    header.add_demo_buttons(ToolButton("Other faults…"), stop)
+    header.add_demo_buttons(ToolButton("Inject faults"), stop)
     apply_style_sheet(header, DARK)
     view.time_changed.connect(header.refresh)
     show(view, live.monitor, FakeDemo())

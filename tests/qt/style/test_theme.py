@@ -70,7 +70,7 @@ def test_arrows_of_the_file_dialog_stand_out(qapp: QApplication, qtbot: QtBot, t
 
 def test_bundled_fonts_have_all_health_glyphs(qapp: QApplication) -> None:
     faces = [QRawFont.fromFont(QFontDatabase.font(family, "", 10)) for family in ("Inter", "JetBrains Mono")]
-    for glyph in (*LEVEL_GLYPHS.values(), "✓", "…", "ƒ"):
+    for glyph in (*LEVEL_GLYPHS.values(), "✓", "…"):
         assert any(face.supportsCharacter(ord(glyph)) for face in faces), glyph
 
 

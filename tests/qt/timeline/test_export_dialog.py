@@ -402,7 +402,7 @@ async def test_scope_labels_and_counts(qtbot: QtBot, monitor: Monitor) -> None:
     assert [(scope.text(), count.text()) for scope, count in zip(dialog.scopes, dialog.counts, strict=True)] == [
         ("Elections and membership with “added”, 22:13:19 to 22:13:21", "1 row"),
         ("Elections and membership with “added”, in the whole recording", "2 rows"),
-        ("Everything recorded, with periodic messages and minor events", "5 rows"),
+        ("All time, with periodic messages and minor events", "5 rows"),
     ]
 
 

@@ -63,7 +63,7 @@ async def test_report_range_matches_cli(window: MainWindow, show: Open, tmp_path
     await show(path)
     choose_action(window.commands["recording.report"])
     (dialog,) = window.findChildren(SaveDialog)
-    assert [button.text() for button in dialog.spans.buttons() if button.isChecked()] == ["Everything recorded"]
+    assert [button.text() for button in dialog.spans.buttons() if button.isChecked()] == ["All time"]
     target = tmp_path / "window.html"
     dialog.path.setText(str(target))
     dialog.start()

@@ -222,4 +222,4 @@ async def test_crash_looping_monitor_is_never_ready(
 def test_open_incident_does_not_hide_that_no_member_reports(monkeypatch: pytest.MonkeyPatch) -> None:
     health = ClusterHealth(Health.DEGRADED, "m1 is probably starved of CPU")
     monkeypatch.setattr(readiness_checks, "assess", lambda _state, _now_ns: health)
-    assert why_not_observing(ClusterState(), 0) == "No member is reporting."
+    assert why_not_observing(ClusterState(), 0) == "No node is reporting."

@@ -40,7 +40,7 @@ from tests.replays.simulation.gateway import START_NS, STATUS_PERIOD_S, Gateway
 from tests.replays.simulation.session import RecordingMonitor
 from tests.tools.benchmarks.figure import Figure
 
-SOURCES: Final = ("the Go gateway", "the demo server", "etcd")
+SOURCES: Final = ("the Go gateway", "the demo gateway", "etcd")
 HOURS: Final = 2
 """Recording duration. The result is extrapolated to a full day."""
 WRITES_PER_S: Final = 2

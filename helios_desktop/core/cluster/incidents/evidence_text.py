@@ -33,7 +33,7 @@ class EvidenceLine(NamedTuple):
     Attributes:
         what: The timestamp and the first sentence of the observation's description.
         more: The rest of the description, or "".
-        source: The origin of `message`, such as "message of node1". Empty if there is no message.
+        source: The origin of `message`, such as "message from node1". Empty if there is no message.
         message: The raw message, or None if the evidence is that messages are missing.
     """
 
@@ -141,5 +141,6 @@ def _source(message: Observation | None, state: ClusterState) -> str:
     observer = state.observers.get(message.observer)
     node = None if observer is None else observer.node
     path = message.source.rpartition(" ")[2]
-    noun = "connection" if message.kind is Kind.CONNECTION else "message"
-    return f"{path or noun} of {node or message.observer}"
+    if message.kind is Kind.CONNECTION:
+        return f"connection to {node or message.observer}"
+    return f"{path or 'message'} from {node or message.observer}"

@@ -148,7 +148,7 @@ def _find(context: RuleContext) -> Iterator[Finding]:
 
 
 _FIND_CLIENT: Final = Step(
-    "Find the client in the log of {node}.",
+    "Find the client in {node}'s log.",
     "Slow reads are logged with their keys and their size, the slowest also with the address of the client.",
     ON_HOST + "{log} | grep -E 'request stats|took too long' | tail",
 )

@@ -56,7 +56,7 @@ RULE = Rule(
     why="requests have to wait if they arrive faster than a member can apply them",
     advice=(
         Step(
-            "Look for slow requests in the log of {node} since {at}.",
+            "Look for slow requests in {node}'s log since {at}.",
             "It names their keys and clients.",
             ON_HOST + "{log} | grep -E 'took too long|request stats' | tail",
         ),

@@ -150,7 +150,7 @@ RULE = Rule(
             "ping -c 50 -i 0.2 {host}",
         ),
         Step(
-            "Look for rejected connections in the log of {node}.",
+            "Look for rejected connections in {node}'s log.",
             command=ON_HOST + "{log} | grep -i peer | tail",
         ),
         Step("Do not restart the leader in the meantime.", "The others may be unable to elect a new one."),
@@ -162,7 +162,7 @@ RULE = Rule(
             ON_HOST + "journalctl {period}",
         ),
         Step(
-            "Look for rejected peer connections in the log of {node}.",
+            "Look for rejected peer connections in {node}'s log.",
             command=ON_HOST + "{log} | grep -i peer",
         ),
         Step("Look for errors and dropped packets on its network interface.", command=ON_HOST + "ip -s link"),

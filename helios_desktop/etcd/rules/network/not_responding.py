@@ -34,7 +34,7 @@ RULE = Rule(
     ),
     review=(
         Step(
-            "Read the log of {node} for that time.",
+            "Read {node}'s log for that time.",
             "Look for a slow disk and for lost connections.",
             ON_HOST + "{log}",
         ),

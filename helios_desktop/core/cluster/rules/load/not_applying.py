@@ -47,7 +47,7 @@ RULE = Rule(
     why="a member that receives entries without applying them has stale data",
     advice=(
         Step(
-            "Read the log of {node} since {at}.",
+            "Read {node}'s log since {at}.",
             "A very expensive request or a compaction can block all later ones.",
             ON_HOST + "{log}",
         ),
@@ -56,7 +56,7 @@ RULE = Rule(
     ),
     review=(
         Step(
-            "Look for an expensive request or a compaction in the log of {node}.",
+            "Look for an expensive request or a compaction in {node}'s log.",
             "One can block all later ones.",
             ON_HOST + "{log}",
         ),

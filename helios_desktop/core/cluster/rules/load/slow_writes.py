@@ -35,7 +35,7 @@ RULE = Rule(
         Step("Check the load and the disk{pl} of {nodes}.", "", ON_HOST + "iostat -x 1"),
         Step("Look for slow requests in the log from {at} on."),
     ),
-    review=(Step("Look for slow requests in the log of {node}.", command=ON_HOST + "{log}"),),
+    review=(Step("Look for slow requests in {node}'s log.", command=ON_HOST + "{log}"),),
     graphs=("commit_rate",),
     is_slowness=True,
     mentions_writes=True,

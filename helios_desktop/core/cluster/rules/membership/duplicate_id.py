@@ -35,7 +35,7 @@ RULE = Rule(
     resolved="two processes claimed the id {nodes}{duration}",
     why="if two processes are configured with one id, what is known about that member is uncertain",
     advice=(
-        Step("Find out which processes use the id of {node}.", command=ToolQuery.MEMBER_LIST),
+        Step("Find out which processes use {node}'s id.", command=ToolQuery.MEMBER_LIST),
         Step("Give one of them a different id.", "Until then, reports about {node} are uncertain."),
     ),
     review=(Step("Check that each member has a unique id.", command=ToolQuery.MEMBER_LIST),),

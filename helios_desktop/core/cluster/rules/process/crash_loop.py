@@ -86,7 +86,7 @@ RULE = Rule(
             ON_HOST + "{log}",
         ),
         Step(
-            "Check the system log of {host} for out-of-memory kills.",
+            "Check {host}'s system log for out-of-memory kills.",
             command=ON_HOST + "journalctl -t kernel {period} -g 'Out of memory'",
         ),
         Step("Check whether its disk is full, or a liveness probe is restarting it.", command=ON_HOST + "df -h"),
@@ -94,7 +94,7 @@ RULE = Rule(
     caveat="Restarts on purpose look the same.",
     review=(
         Step(
-            "Read the log of {node} before each restart.",
+            "Read {node}'s log before each restart.",
             "Look for `panic` and `fatal`.",
             ON_HOST + "{log}",
         ),

@@ -70,7 +70,7 @@ RULE = Rule(
     label="Not responding",
     active="{nodes} {is} not responding",
     resolved="{nodes} {was} not responding{duration}",
-    why="these servers do not report on their peers, so a member that is down looks the same as a gateway that is down",
+    why="these gateways do not report on their peers, so a member that is down looks like a gateway that is down",
     advice=(
         _IS_RUNNING,
         Step("If a member is running, check its gateway and the network to it.", command="ping -c 3 {host}"),
@@ -79,7 +79,7 @@ RULE = Rule(
     variants={
         "without_status": Variant(
             "the gateway{pl} of {who} answered, but sent errors in place of {its} status",
-            (_IS_RUNNING, Step("If a member is running, look in its gateway's log for why there is no status.")),
+            (_IS_RUNNING, Step("If a member is running, check its gateway's log.")),
         )
     },
     can_see=_responds,

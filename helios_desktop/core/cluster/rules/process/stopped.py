@@ -26,7 +26,7 @@ def _find(context: RuleContext) -> Iterator[Finding]:
     observers = context.evidence.observers
     if refusing := refusing_majority(context.evidence):
         voters = len(context.evidence.voters)
-        text = f"{'All' if len(refusing) == voters else f'{len(refusing)} of {voters}'} members refuse connections."
+        text = f"{'All' if len(refusing) == voters else f'{len(refusing)} of {voters}'} {evidence.state.noun}s refuse connections."
         yield Finding(
             nodes=tuple(refusing),
             text=f"{text} A firewall that rejects them would look the same.",
@@ -89,14 +89,14 @@ def _has_no_status(observer: ObserverState) -> bool:
 
 
 _START: Final = Step("Start {nodes}.")
-_READ_LOG: Final = Step("Look in the log of {host} for why it went down, around {at}.")
+_READ_LOG: Final = Step("Check {host}'s log around {at}.")
 _FIND_EXIT: Final = Step(
     "Find out whether the process or the machine of {host} ended, around {at}.",
     "The journal of its service has the signal or the exit code, unless the machine went down.",
     ON_HOST + "{log}",
 )
 _FIND_KILL: Final = Step(
-    "Check the system log of {host} for an out-of-memory kill.",
+    "Check {host}'s system log for an out-of-memory kill.",
     command=ON_HOST + "journalctl -t kernel {period} -g 'Out of memory'",  # -k would show only the current boot
 )
 _VARIANTS: Final = {

@@ -26,7 +26,7 @@ RULE = Rule(
     resolved="{nodes} took no part{duration} ({detail})",
     is_detail_of_one=True,
     why="{who} reported a state that Helios Desktop does not know, and did not follow the leader",
-    advice=(Step("Look in the log of {node} for why its state changed, around {at}.", command=ON_HOST + "{log}"),),
+    advice=(Step("Check {node}'s log around {at}.", command=ON_HOST + "{log}"),),
     review=None,
     explains=SILENCE | {"partitioned"},
 )
