@@ -26,7 +26,8 @@ def _find(context: RuleContext) -> Iterator[Finding]:
     observers = context.evidence.observers
     if refusing := refusing_majority(context.evidence):
         voters = len(context.evidence.voters)
-        text = f"{'All' if len(refusing) == voters else f'{len(refusing)} of {voters}'} {evidence.state.noun}s refuse connections."
+        count = "All" if len(refusing) == voters else f"{len(refusing)} of {voters}"
+        text = f"{count} {context.evidence.state.noun}s refuse connections."
         yield Finding(
             nodes=tuple(refusing),
             text=f"{text} A firewall that rejects them would look the same.",
