@@ -1,5 +1,6 @@
 """Generate docs/reference/commands.md from the click commands."""
 
+import re
 from inspect import cleandoc
 from typing import Final
 
@@ -12,7 +13,7 @@ from helios_packaging.documents import DESKTOP, commands
 HEAD: Final = f"""\
 # Commands
 
-For a command's options, run it with `--help` or see its man page.
+This page has the same content as each command's `--help` and man page.
 
 {SOURCE_HELP}
 
@@ -25,12 +26,38 @@ For a command's options, run it with `--help` or see its man page.
 def commands_page() -> str:
     """Render the command reference as Markdown."""
     exit_codes = f"\n## `{DESKTOP}` exit codes\n\n| Code | Meaning |\n|---|---|"
-    codes = (f"| {code.value} | {meaning} |" for code, meaning in MEANINGS.items())
-    return "\n".join([HEAD, *map(_row, commands()), exit_codes, *codes, ""])
+    codes = (f"| {code.value} | {_prose(meaning)} |" for code, meaning in MEANINGS.items())
+    return "\n".join([HEAD, *map(_row, commands()), exit_codes, *codes, *map(_section, commands()), ""])
 
 
 def _row(context: click.Context) -> str:
-    operands = [param.make_metavar(context) for param in context.command.params if isinstance(param, click.Argument)]
-    usage = " ".join((context.command_path, *operands)).replace("|", "\\|")  # "|" ends a cell
+    name = context.command_path
     summary = cleandoc(context.command.help or "").partition("\n\n")[0]
-    return f"| `{usage}` | {' '.join(summary.split())} |"
+    return f"| [`{name}`](#{name.replace(' ', '-')}) | {' '.join(summary.split())} |"
+
+
+def _section(context: click.Context) -> str:
+    command = context.command
+    usage = " ".join((context.command_path, *command.collect_usage_pieces(context)))
+    blocks = [f"\n## `{context.command_path}`", f"```text\n{usage}\n```"]
+    blocks += map(_paragraph, cleandoc(command.help or "").split("\n\n"))
+
+    records = (param.get_help_record(context) for param in command.params if isinstance(param, click.Option))
+    rows = [f"| `{_cell(names)}` | {_cell(_prose(text))} |" for names, text in filter(None, records)]
+    if rows:
+        blocks.append("\n".join(["| Option | Description |", "|---|---|", *rows]))
+    return "\n\n".join(blocks)
+
+
+def _paragraph(text: str) -> str:
+    is_preformatted = text.startswith("\b")
+    return f"```text{text[1:]}\n```" if is_preformatted else _prose(text)
+
+
+def _prose(text: str) -> str:
+    """Join the lines, and format options as code, because Sphinx would turn their hyphens into a dash."""
+    return re.sub(r"`([^`]*)`|(--[\w-]+)", r"`\1\2`", " ".join(text.split()))
+
+
+def _cell(text: str) -> str:
+    return text.replace("|", "\\|")

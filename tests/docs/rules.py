@@ -2,26 +2,25 @@
 
 from typing import Final
 
-from helios_desktop.core.cluster.rules.catalog import MODULES, RULES
+from helios_desktop.core.cluster.rules.catalog import MODULES, RULES, rules_for
 from helios_desktop.core.cluster.rules.rule import Rule, Scope
+from helios_desktop.core.model.observation import HELIOS_SOURCE
+from helios_desktop.core.text.sentences import with_noun
 
 HEAD: Final = """\
 # Rules
 
-Helios Desktop diagnoses faults with the rules below. The first rule that explains a fault is reported as its cause.
+Helios Desktop diagnoses faults with the rules below. A rule's name is the `cause` in exports and JSON output.
 A rule can fire only if the servers report the data it needs.
 
-The table lists the first recommended steps for each cause. For the full list, click *Why?* in the app or generate a
+Each rule lists its first recommended steps. For the full list, click *Why?* in the app or generate a
 report. Suggested commands are read-only; steps that modify an etcd cluster link to the etcd documentation.
 
 Some rules are marked with a category:
 
 - An *effect* is reported as an incident only while no cause is known.
 - A *condition* is always reported as a separate incident.
-- *Planned work* does not trigger an alert.
-
-| Cause | Inputs | Trigger | Recommended steps |
-|---|---|---|---|\
+- *Planned work* does not trigger an alert.\
 """
 MIXIN_HEAD: Final = """
 ## Equivalent etcd mixin alerts
@@ -82,7 +81,12 @@ _SCOPES: Final = {Scope.CAUSE: "", Scope.EFFECT: "effect", Scope.CONDITION: "con
 
 def rules_page() -> str:
     """Render the rule reference as Markdown."""
-    return "\n".join([HEAD, *map(_row, RULES.values()), MIXIN_HEAD, *map(_mixin_row, MIXIN_ALERTS), ""])
+    etcd_names = RULES.keys() - {rule.name for rule in rules_for(HELIOS_SOURCE)}
+    lines = [HEAD, "\n## All clusters"]
+    lines += (_section(RULES[name], "node") for name in sorted(RULES.keys() - etcd_names))
+    lines.append("\n## etcd only")
+    lines += (_section(RULES[name], "member") for name in sorted(etcd_names))
+    return "\n".join([*lines, MIXIN_HEAD, *map(_mixin_row, MIXIN_ALERTS), ""])
 
 
 def fires(rule: Rule) -> str:
@@ -95,10 +99,16 @@ def counterparts(alert: str) -> list[str]:
     return [name for name in RULES if name in COUNTERPARTS.get(alert, ())]
 
 
-def _row(rule: Rule) -> str:
+def _section(rule: Rule, noun: str) -> str:
     kind = "planned work" if rule.is_planned else _SCOPES[rule.scope]
     steps = " ".join(step.what.format_map(_WORDS).rstrip(".,") + "." for step in rule.advice[:3])
-    return f"| `{rule.name}`{f' ({kind})' * bool(kind)} | {rule.reads} | {fires(rule)} | {steps} |"
+    lines = [f"\n### `{rule.name}`\n", f"{fires(rule)}\n"]
+    if kind:
+        lines.append(f"- **Category:** {kind}")
+    lines.append(f"- **Inputs:** {rule.reads}")
+    if steps:
+        lines.append(f"- **Recommended steps:** {steps}")
+    return with_noun("\n".join(lines), noun)
 
 
 def _mixin_row(alert: str) -> str:

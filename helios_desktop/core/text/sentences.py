@@ -46,6 +46,7 @@ def plural(count: int, noun: str) -> str:
 def with_noun(template: str, noun: str) -> str:
     """Replace the word “member” in a message template with `noun`, such as “node”. “members” then becomes “nodes”.
 
-    Call this before inserting any names. Otherwise, a name such as `member-1` would be changed too.
+    Call this before inserting any names. Otherwise, a name such as `member-1` would be changed too. The Raft term
+    “member list” is kept.
     """
-    return re.sub(r"\bmember(?=s?\b)", noun, template)
+    return re.sub(r"\bmember(?=s?\b)(?! list)", noun, template)
