@@ -13,7 +13,7 @@ from urllib.parse import unquote
 
 from packaging.requirements import Requirement
 
-from helios_packaging.lock import PROJECT, ROOT
+from helios_packaging.lock import PROJECT, PYPROJECT, ROOT
 
 
 def is_satisfied(requirement: Requirement) -> bool:
@@ -30,6 +30,9 @@ def is_satisfied(requirement: Requirement) -> bool:
 
 
 def _is_this_checkout(package: Distribution) -> bool:
+    scripts = {entry.name: entry.value for entry in package.entry_points.select(group="console_scripts")}
+    if scripts != PYPROJECT["project"]["scripts"]:
+        return False
     origin = json.loads(package.read_text("direct_url.json") or "{}")
     return origin.get("dir_info") == {"editable": True} and unquote(origin["url"]) == unquote(ROOT.as_uri())
 

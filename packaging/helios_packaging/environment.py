@@ -22,6 +22,7 @@ EXTRAS: Final = {
 def prepare(purpose: str, folder: Path, *, has_gui: bool) -> None:
     """Install whatever `folder` lacks for a purpose. Other packages are kept. Exit if that fails."""
     python = folder.resolve() / "bin" / "python"
+    has_gui = has_gui or purpose == "check"  # mypy needs Qt's types, even where Qt cannot be loaded
     pins = select([*EXTRAS[purpose], "build"], has_gui=has_gui)
     is_same_python = _output(python, "-c", "import sys; print(sys.version)") == sys.version
     if is_same_python and not _unsatisfied(python, pins):
