@@ -12,7 +12,7 @@ description: |
   Monitor for Helios and etcd clusters
   Shows the health, leader and history of a cluster, live or from a recording,
   and what happened before a failure. Includes a recorder that also sends
-  alerts, and a demo server.
+  alerts, and a demo gateway.
 
 contents:
   - {src: "${FOLDER}", dst: /usr/lib/helios-desktop, type: tree, expand: true}

@@ -52,7 +52,7 @@ def line_formatter(out: TextIO, *, as_json: bool, colour: bool) -> Callable[[Eve
     """Return a function that formats an event as a text or JSON line, without a trailing newline."""
     if not as_json:
         return EventFormatter(None, is_coloured=colour).line
-    return lambda event: _escape_number_signs(json_text(event_record(event), out))
+    return lambda event: json_text(event_record(event), out, is_verbatim=True)
 
 
 def raw_line(frame: Observation, *, is_terminal: bool) -> str:
@@ -101,11 +101,3 @@ def line_start(at_ns: int, severity: Severity, zone: tzinfo | None, *, is_colour
 
 def _coloured(text: str, colour: str) -> str:
     return f"{colour}{text}{_RESET}" if colour else text
-
-
-def _escape_number_signs(text: str) -> str:
-    """Replace no-break spaces and Unicode minus signs in JSON text with escape sequences.
-
-    The output stream replaces these characters if they are unescaped, which would alter the server's data.
-    """
-    return text.replace("\xa0", "\\u00a0").replace("\u2212", "\\u2212")

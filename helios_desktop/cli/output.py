@@ -18,7 +18,7 @@ from helios_desktop.core.system.atomic_file import ExportError
 from helios_desktop.core.system.command_line import OutputError, is_utf_8, write_output
 from helios_desktop.core.system.terminal import escaped, unescaped
 from helios_desktop.core.system.threads import Progress, run_with_progress
-from helios_desktop.core.text.formatting import share_text
+from helios_desktop.core.text.formatting import plain_numbers, share_text
 
 T = TypeVar("T")
 
@@ -72,9 +72,14 @@ def _write(stream: TextIO, lines: Iterable[str]) -> CommandResult | None:
     return None if is_open else CommandResult(StopReason.OUTPUT_CLOSED)
 
 
-def json_text(value: object, stream: TextIO) -> str:
-    """Encode `value` as one line of JSON. Non-ASCII characters are escaped unless `stream` uses UTF-8."""
+def json_text(value: object, stream: TextIO, *, is_verbatim: bool = False) -> str:
+    """Encode `value` as one line of JSON. Non-ASCII characters are escaped unless `stream` uses UTF-8.
+
+    No-break spaces and minus signs in numbers become ASCII, unless `is_verbatim` is set for a server's data.
+    """
     text = msgspec.json.encode(value).decode()
+    # The output stream would replace these characters if they were not escaped.
+    text = text.replace("\xa0", "\\u00a0").replace("\u2212", "\\u2212") if is_verbatim else plain_numbers(text)
     return text if is_utf_8(stream) else json.dumps(msgspec.json.decode(text))
 
 

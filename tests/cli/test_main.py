@@ -299,11 +299,11 @@ def test_usage_errors(line: str, capsys: pytest.CaptureFixture[str]) -> None:
 @pytest.mark.parametrize(
     ("line", "message"),
     [
-        ("tial prod-eu", "“tial” is not a command. Did you mean “tail”?"),
-        ("--log-level debug tail --demo --for 1", "the command “tail”, put it first"),
+        ("tial prod-eu", "“tial” is not a command. Did you mean `tail`?"),
+        ("--log-level debug tail --demo --for 1", "the command `tail`, put it first"),
         ("prod-eu staging", "(staging)\n"),
         ("prod --password x", "cannot be passed as an argument"),
-        ("trim a.helios --since 1m --out -", "“-” is not a file. To write to the terminal or a pipe, use “tail”."),
+        ("trim a.helios --since 1m --out -", "“-” is not a file. To write to the terminal or a pipe, use `tail`."),
         ("tail --demo --for 5x", "“5x”"),
         ("tail nowhere", "No saved cluster named “nowhere”"),
     ],

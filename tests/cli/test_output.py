@@ -38,4 +38,11 @@ def test_json_keeps_the_data_of_a_server() -> None:
     event = plain_event(frame(0, {"type": "error", "data": {"error": error}}), "")
     record = json.loads(printed(line_formatter(io.StringIO(), as_json=True, colour=False)(event)))
     assert record["data"]["error"] == error
-    assert "5 s, -3" in record["summary"]
+    assert error in record["summary"]
+
+
+@pytest.mark.parametrize("encoding", ["ascii", "utf-8"])
+def test_json_has_no_typographic_spaces(encoding: str) -> None:
+    stream = io.TextIOWrapper(io.BytesIO(), encoding)
+    assert json.loads(json_text("5\xa0ms", stream)) == "5 ms"
+    assert json.loads(json_text("5\xa0ms", stream, is_verbatim=True)) == "5\xa0ms"

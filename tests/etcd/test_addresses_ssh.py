@@ -37,7 +37,7 @@ def test_first_user_and_port_apply_to_schemeless_hosts() -> None:
 
 
 def test_password_is_refused_and_not_repeated() -> None:
-    with pytest.raises(AddressError, match="not a server address") as exc_info:
+    with pytest.raises(AddressError, match="Invalid address") as exc_info:
         parse_addresses("ssh://admin:hunter/2@cp1")
     assert "hunter" not in str(exc_info.value)
 

@@ -18,7 +18,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.demo.embedded_gateway import EmbeddedGateway
-from helios_desktop.demo.fault_client import DemoClient
+from helios_desktop.demo.fault_client import EmbeddedDemoClient
 from helios_system.tasks import in_background
 from tests.support.waiting import until
 
@@ -30,9 +30,9 @@ def demo_config(gateway: EmbeddedGateway) -> ClusterConfig:
     return ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=gateway.cluster.members())
 
 
-def demo_client(gateway: EmbeddedGateway) -> DemoClient:
+def demo_client(gateway: EmbeddedGateway) -> EmbeddedDemoClient:
     """Return a client that injects faults into a demo."""
-    return DemoClient(gateway.url, gateway.username, gateway.password)
+    return EmbeddedDemoClient(gateway)
 
 
 def live_monitor(config: ClusterConfig) -> Monitor:

@@ -19,7 +19,6 @@ from helios_desktop.core.monitor.journal_lookup import list_journals
 from helios_desktop.core.recordings.seek import state_at
 from helios_desktop.core.system.files import size_of
 from helios_desktop.core.text.formatting import TimeStyle, age_text, date_text, minute_text, size_text
-from helios_desktop.core.text.sentences import plural
 from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.style.dimensions import OUTDENT, dimensions_for, scaled
 from helios_desktop.qt.widgets.buttons import RowButton, ToolButton
@@ -200,7 +199,7 @@ class SavedClusterRow(RowButton):
         place = gateways_text(saved_cluster)
         count = len(saved_cluster.addresses)
         if count > 1:
-            place = f"{plural(count, 'server')}, {place}"
+            place = f"{count} addresses, {place}"
         self._place = place
         self._symbol = ""
         # Each of these two columns has an upper and a lower line.

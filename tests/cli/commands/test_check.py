@@ -181,7 +181,7 @@ async def test_checks_all_gateways_and_exits_with_first_failure(run: Run) -> Non
 async def test_check_exit_codes(run: Run, result: CheckResult, code: ExitCode) -> None:
     out = OutputStream()
     assert await run(ScriptedCheck({ONE: [result]}), [ONE], out, OutputStream()) == code
-    assert ("To see whether the cluster is healthy" in out.getvalue()) == (code is ExitCode.SUCCESS)
+    assert ("helios-desktop status" in out.getvalue()) == (code is ExitCode.SUCCESS)
 
 
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])

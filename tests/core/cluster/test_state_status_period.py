@@ -37,6 +37,6 @@ def test_status_timeout_after_two_status_periods_and_a_second(period_s: int, sta
 
 def test_observer_has_capabilities_of_its_source() -> None:
     driver = ReducerDriver()
-    for source, server in (("no such source", "server"), ("etcd", "member"), ("", "member")):
+    for source, server in (("no such source", "gateway"), ("etcd", "member"), ("", "member")):
         driver.see(connection_observation("node1", 1, driver.now_ns, ConnectionChange(Phase.LIVE, source=source)))
         assert driver.observer("node1").server == server

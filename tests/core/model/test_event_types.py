@@ -24,4 +24,4 @@ def test_unknown_type_has_an_explanation() -> None:
 
 def test_explanation_mentions_node_and_time() -> None:
     assert "check node2's log around 10:31:00" in explanation("leader_lost", "node2", "10:31:00")
-    assert "check the log of the node around that time" in explanation("leader_lost")
+    assert "check the node's log around that time" in explanation("leader_lost")

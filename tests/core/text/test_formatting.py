@@ -44,7 +44,7 @@ AMOUNTS = [amount_text, latency_text, rate_text, share_text]
 
 
 def parts_of(text: str) -> list[tuple[float, str]]:
-    return [(float(number.replace("\xa0", "")), unit) for number, unit in map(split_unit, text.split(" "))]
+    return [(float(number.replace(",", "")), unit) for number, unit in map(split_unit, text.split(" "))]
 
 
 def value_of(text: str) -> float:
@@ -78,7 +78,7 @@ def near(*borders: float) -> st.SearchStrategy[float]:
         (size_text(999_600), "1 MB"),
         (size_text(1_700_000_000, 2**31), "1.7 of 2.15 GB"),
         (size_text(61_400, 2**31), "61.4 kB of 2.15 GB"),
-        (count_text(-12_345), "-12 345"),
+        (count_text(-12_345), "-12,345"),
         (short_count_text(12_345_678_901), "12.3 G"),
         (share_text(82.4), "82%"),
     ],
@@ -128,7 +128,7 @@ def test_unknown_amount_is_a_dash(text: Callable[[float | None], str], amount: f
 @given(st.integers(-(2**63), 2**63), st.sampled_from([*AMOUNTS, age_text, duration_text, size_text, count_text]))
 def test_no_line_begins_with_a_unit_or_a_group_of_digits(amount: int, text: Callable[[int], str]) -> None:
     lines = textwrap.wrap(text(amount), 1, break_long_words=False)
-    assert len(lines) == 1 or all(re.fullmatch(r"[\d\xa0]+\xa0[a-z]+", line) for line in lines)
+    assert len(lines) == 1 or all(re.fullmatch(r"[\d,]+\xa0[a-z]+", line) for line in lines)
     assert plain_numbers(text(amount)).replace("µ", "u").isascii()
 
 

@@ -92,7 +92,7 @@ def test_present_tense_only_while_monitoring() -> None:
     _truth, (incident,), state = lab_incidents("peer-certificate-wrong")
     description = describe_incident(incident, state, UTC)
     assert description.title == "n1 is probably stuck after a restart"
-    assert description.steps[0].what[:18] == "Read n1's log"
+    assert description.steps[0].what.startswith("Read the logs on n1")
     description = describe_incident(incident, replace(state, open_incidents=()), UTC, incident.since_ns + 20 * NS)
     assert description.title == "n1 was probably stuck after a restart"
     assert description.duration.split() == ["for", "at", "least", "20", "s"]

@@ -70,7 +70,7 @@ async def test_chosen_theme_and_times_are_applied_and_saved(app: Application, wi
 
 
 async def test_quit_closes_the_window_and_saves_its_layout(window: MainWindow, settings: QSettings) -> None:
-    choose_action(window.commands["app.quit"])
+    choose_action(window.commands["program.quit"])
     assert window.isHidden()
     assert settings.value("geometry") is not None
 

@@ -95,7 +95,7 @@ async def test_connect_with_required_fields(driver: DialogDriver) -> None:
     ("address", "message"),
     [
         ("", "The address is empty"),
-        ("what<is>this", "not a server address"),
+        ("what<is>this", "Invalid address"),
         ("ftp://host:1", "Unsupported scheme"),
         ("https://host:1/?token=abc", "must not contain a token"),
         ("https://me:pw@host:1", "must not contain a username"),

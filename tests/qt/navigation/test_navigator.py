@@ -128,18 +128,18 @@ async def test_recording_closes_if_nothing_is_live(window: MainWindow, fake: Fak
 class SameJournal(SpyMonitor):
     """A monitor that reuses its predecessor's journal, as after a password change."""
 
-    journal: Path | None = None
+    path: Path | None = None
 
     @property
     def recording_path(self) -> Path | None:
         """Path to the journal."""
-        return self.journal
+        return self.path
 
 
 @pytest.mark.slow
 async def test_selected_time_survives_monitor_replacement(paused_window: MainWindow, fake: FakeCluster) -> None:
     successor = SameJournal(fake.monitor.config, lambda: fake.now_ns)
-    successor.journal = fake.monitor.recording_path
+    successor.path = fake.monitor.recording_path
     cluster = paused_window.view.navigator.cluster
     assert cluster is not None
     cluster.monitor = successor

@@ -124,7 +124,7 @@ async def test_saved_cluster_shows_last_known_state(window: MainWindow, host: Fa
     save(window, host, PROD, STAGE)
     recorded_row, other = window.start_page.saved_clusters
     assert (
-        recorded_row.accessibleName() == "shop-prod, PROD, 2 servers, a:1 + 1"
+        recorded_row.accessibleName() == "shop-prod, PROD, 2 addresses, a:1 + 1"
     )  # nothing is claimed before the journal is read
     await until(lambda: " of history, " in recorded_row.accessibleName())
     assert "\xa0d" in recorded_row.accessibleName()

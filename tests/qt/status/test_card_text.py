@@ -203,7 +203,7 @@ def test_follower_without_commit_index(live: FakeCluster) -> None:
     live.frame("node2", "status", {"node_id": "node2", "state": "Follower", "term": 4, "leader": "node1"})
     live.wait(1)
 
-    assert leader_values(live)["Commit"].text.split() == ["104", "221"]
+    assert leader_values(live)["Commit"].text.split() == ["104,221"]
 
 
 def test_leader_without_commit_index(live: FakeCluster) -> None:
@@ -213,7 +213,7 @@ def test_leader_without_commit_index(live: FakeCluster) -> None:
     live.wait(1)
 
     texts = {value.label: value.text for value in follower_card(live.monitor.state).values}
-    assert texts["Commit"].split() == ["104", "221"]
+    assert texts["Commit"].split() == ["104,221"]
 
 
 @pytest.mark.parametrize(

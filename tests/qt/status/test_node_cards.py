@@ -275,7 +275,7 @@ def test_cards_show_same_commit_immediately(qtbot: QtBot, live: FakeCluster) -> 
         live.status(node, commit=104_300)
     cards.refresh()
 
-    assert [widget.card.values[1].text.split() for widget in cards.cards.values()] == [["104", "300"]] * 3
+    assert [widget.card.values[1].text.split() for widget in cards.cards.values()] == [["104,300"]] * 3
 
 
 def test_narrow_cards_keep_numbers_apart(nodes: NodeCards, view: ViewContext, live: FakeCluster) -> None:

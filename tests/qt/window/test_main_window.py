@@ -92,7 +92,7 @@ async def test_addresses_of_several_gateways_are_abbreviated(window: MainWindow,
     host.saved_clusters.save(SavedCluster(id="p1", name="R&D", addresses=gateways, environment="PROD"))
     report_saved_clusters(host)
     (row,) = window.start_page.saved_clusters
-    assert row.accessibleName().startswith("R&D, PROD, 3 servers, a.example.com:443 + 2")
+    assert row.accessibleName().startswith("R&D, PROD, 3 addresses, a.example.com:443 + 2")
     (action,) = window.command_controller.menus.saved.actions()
     assert action.text() == "R&&D\ta.example.com:443 + 2"
 

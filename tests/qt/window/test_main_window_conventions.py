@@ -8,10 +8,11 @@ from PySide6.QtCore import QPoint, Qt, QUrl
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QDialog, QMessageBox, QSplitter
 
+from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.system.version import program_version
 from helios_desktop.qt.commands.help_dialogs import DocsDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import FakeCluster, show
+from tests.support.fakes import FakeCluster
 from tests.support.qt.user import choose_action, press
 from tests.support.waiting import until
 
@@ -84,10 +85,11 @@ async def test_side_panel_keeps_user_width(watching: MainWindow) -> None:
 
 
 @pytest.mark.slow
-async def test_all_clusters_has_no_banner_of_one_cluster(watching: MainWindow, live: FakeCluster) -> None:
-    live.monitor.config = replace(live.monitor.config, remark="About this cluster.")
-    show(watching.view, None)
-    show(watching.view, live.monitor)
+async def test_all_clusters_has_no_banner_of_one_cluster(watching: MainWindow, recorded: FakeCluster) -> None:
+    path = recorded.monitor.recording_path
+    assert path is not None
+    replay = await open_replay(path, recorded.monitor.config)
+    watching.view.navigator.open_file(replace(replay, remark="About this cluster."), path)
     choose_action(watching.commands["clusters.all"])
     assert watching.panels.banner.text == ""
     press(watching, "Esc")

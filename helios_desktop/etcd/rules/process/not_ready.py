@@ -48,7 +48,7 @@ RULE = Rule(
     why="a restarted member serves no clients until it has loaded its data and joined the others",
     advice=(
         Step(
-            "Read the log of {nodes} from {at} on.",
+            "Read the logs on {nodes} from {at} on.",
             "It shows whether data is still being loaded, or peers reject the member.",
             ON_HOST + "{log}",
         ),

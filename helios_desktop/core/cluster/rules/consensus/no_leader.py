@@ -33,9 +33,9 @@ RULE = Rule(
     advice=(
         Step("Check that the members are running and can reach each other.", "A leader needs the votes of a majority."),
         Step("Compare the status of all members.", "", ToolQuery.STATUS),
-        Step("Look for election timeouts in the log of each member from {at} on."),
+        Step("Look for election timeouts in each member's log from {at} on."),
     ),
-    review=(Step("Look for election timeouts in the log of each member.", command=ON_HOST + "{log}"),),
+    review=(Step("Look for election timeouts in each member's log.", command=ON_HOST + "{log}"),),
     graphs=("term",),
     mentions_writes=True,
 )

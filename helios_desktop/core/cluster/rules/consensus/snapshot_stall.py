@@ -35,7 +35,7 @@ def _find(context: RuleContext) -> Iterator[Finding]:
         if status.has_log_restarted or is_ongoing:
             index = status.commit_index
             yield Finding(
-                text=f"The log of {leader} began at 1 again. Commits resume when it passes {index}.",
+                text=f"{leader}'s log restarted at index 1. Commits resume when it passes {index}.",
                 level=Health.CRITICAL,
                 evidence=evidence.valid_observers[leader].report.last_report,
                 since_ns=context.outage_since_ns,
@@ -49,7 +49,7 @@ _THRESHOLD = Step("Raise the snapshot threshold of the server.", "Each snapshot 
 RULE = Rule(
     name="snapshot_stall",
     condition=_find,
-    reads="the commit index and the end of the log of each member",
+    reads="the commit index and the end of each member's log",
     rank=9,
     label="Stalled after a snapshot",
     active="the leader has {probably}stalled after a snapshot ({detail})",

@@ -46,7 +46,7 @@ RULE = Rule(
     ),
     review=(
         Step(
-            "Look for a slow disk and for lost connections in the log of each member.",
+            "Look for a slow disk and for lost connections in each member's log.",
             command=ON_HOST + "{log}",
         ),
     ),

@@ -81,7 +81,7 @@ RULE = Rule(
     why="the process{es} of {who} exited repeatedly",
     advice=(
         Step(
-            "Read the log of {nodes} before each restart, from {at} on.",
+            "Read the logs on {nodes} before each restart, from {at} on.",
             "Look for `panic` and `fatal`.",
             ON_HOST + "{log}",
         ),
