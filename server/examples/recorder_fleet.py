@@ -179,7 +179,7 @@ class Fleet:
         say(f"Start or end an outage of billing with: kill -USR2 {os.getpid()}")
         say(f"Logs and alerts are in {self.folder}, and the configuration is in its helios-desktop folder.")
         say(f"Follow the alerts with: tail -F {self.folder}/alerts.jsonl")
-        say("Ctrl+C stops everything, and deletes these files.")
+        say("Ctrl-C stops everything, and deletes these files.")
         while True:
             self.report_exits()
             while requests:
