@@ -232,6 +232,7 @@ main(sys.argv[1:])
 
 
 @needs_qt
+@pytest.mark.slow
 def test_window_uses_only_bundled_fonts(tmp_path: Path) -> None:
     code, out, _ = run(["-c", PRINT_HEADLINE_AND_FONTS], {"QT_QPA_PLATFORM": "offscreen"}, tmp_path)
     assert code == 0

@@ -21,7 +21,6 @@ from tests.replays.sequences.recording import RECORDINGS, read_recording
 from tests.support.fakes import FakeCluster, show
 from tests.support.qt import user
 from tests.support.reports import event_row_texts, record, report, summary_paragraphs
-from tests.tiers import slow_except
 
 STORIES: Final = {
     "plain-all": ("plain-leader-then-follower-killed", (-3, 3, 20, 70, 135)),
@@ -54,7 +53,8 @@ async def read_window(window: MainWindow) -> list[str]:
     return lines
 
 
-@pytest.mark.parametrize("name", slow_except(STORIES, "plain-all"))
+@pytest.mark.slow
+@pytest.mark.parametrize("name", STORIES)
 async def test_story_of_a_real_incident(hidden_window: MainWindow, tmp_path: Path, name: str) -> None:
     (run, seconds) = STORIES[name]
     window = hidden_window

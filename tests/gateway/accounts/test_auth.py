@@ -543,5 +543,5 @@ class Sequences(RuleBasedStateMachine):
             login.is_ended = login.is_ended or login.user == user
 
 
-TestSequences = Sequences.TestCase
+TestSequences = pytest.mark.slow(Sequences.TestCase)
 TestSequences.settings = settings(stateful_step_count=40)

@@ -3,6 +3,8 @@
 import asyncio
 from dataclasses import replace
 
+import pytest
+
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.demo.embedded_gateway import embedded_gateway
 from helios_desktop.qt.window.main_window import MainWindow
@@ -12,6 +14,7 @@ from tests.support.qt.user import click
 from tests.support.waiting import until
 
 
+@pytest.mark.slow
 async def test_failover_and_lost_gateway_are_shown(window: MainWindow) -> None:
     async with embedded_gateway(seed=4, speed=5) as gateway:
         demo = demo_client(gateway)

@@ -82,7 +82,6 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     "name",
     slow_except(
         sorted(path.name.removesuffix(SUFFIX) for path in RECORDINGS.glob(f"*{SUFFIX}")),
-        "etcd-5",
         "go-leader-killed",
         "go-leader-frozen",
         "go-three-of-five-killed",
