@@ -91,7 +91,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(
         "python -m tests.tools.benchmarks", description="The benchmarks of docs/reference/performance.md."
     )
-    choices = f"by default {', '.join(default_names)}; these take 10 to 30 minutes: {', '.join(long)}"
+    choices = f"by default {', '.join(default_names)}; these take 20 to 70 minutes: {', '.join(long)}"
     parser.add_argument("names", nargs="*", metavar="NAME", help=choices)
     parser.add_argument("--save", action="store_true", help="put the results into docs/reference/performance.md")
     options = parser.parse_args()

@@ -48,7 +48,7 @@ def running(module: str, *arguments: str) -> Iterator[Lines]:
 def output(module: str, *arguments: str) -> str:
     """Run a benchmark module to completion and return its stdout. Raise `CalledProcessError` on failure."""
     command = _command(module, arguments)
-    return subprocess.run(command, stdout=subprocess.PIPE, text=True, cwd=ROOT, timeout=3_600, check=True).stdout
+    return subprocess.run(command, stdout=subprocess.PIPE, text=True, cwd=ROOT, timeout=10_800, check=True).stdout
 
 
 def _command(module: str, arguments: tuple[str, ...]) -> list[str]:
