@@ -4,7 +4,9 @@ import csv
 import errno
 import json
 import os
+import sqlite3
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from datetime import UTC, tzinfo
 from pathlib import Path
 from typing import Any
@@ -320,3 +322,12 @@ def test_export_does_not_overwrite_its_source_through_a_link(
     with pytest.raises(ExportError, match="is the source recording"):
         write(tmp_path / "link", EventSource(recording), Format.LOG)
     assert contents_of(tmp_path) == before
+
+
+def test_damage_during_export_names_the_recording(recording: Path, tmp_path: Path) -> None:
+    with closing(sqlite3.connect(recording)) as connection, connection:
+        connection.execute("UPDATE event SET at_ns = 'text'")
+
+    with pytest.raises(ExportError, match=r"a\.helios is damaged"):
+        write(tmp_path / "events.jsonl", EventSource(recording), Format.EVENTS)
+    assert not (tmp_path / "events.jsonl").exists()
