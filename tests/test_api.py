@@ -140,6 +140,7 @@ def test_incidents_have_no_typographic_spaces(tmp_path: Path) -> None:
     assert r"\xa0" not in everything
 
 
+@pytest.mark.slow
 async def test_server_text_stays_as_sent() -> None:
     sent = "waited 5\xa0ms for 1\xa0000 entries"
     async with spec_server() as server:

@@ -20,6 +20,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tour.OUTPUT_FOLDER
 
 
+@pytest.mark.slow
 async def test_failover_is_printed_and_exported(folder: Path, out: OutputStream) -> None:
     await tour.run_text_tour(DemoOptions(seed=1), out)
 

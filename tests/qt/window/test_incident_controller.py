@@ -75,6 +75,7 @@ async def healed_cluster(window: MainWindow, tmp_path: Path) -> FakeDemoCluster:
     return cluster
 
 
+@pytest.mark.slow
 async def test_past_incident_shows_its_worst_moment_until_escape(
     window: MainWindow, healed_cluster: FakeDemoCluster
 ) -> None:
