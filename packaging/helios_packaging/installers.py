@@ -87,7 +87,7 @@ class Installer:
         settings = subprocess.run([*_PIP, "config", "list"], capture_output=True, text=True, check=False)  # noqa: S603 - our own command
         self._variables = uv_variables(settings.stdout if settings.returncode == 0 else "")
         pins = (pin for pin in read_lock() if pin.name == "uv")
-        self.has_uv = run(*_PIP, "install", "--only-binary", ":all:", *hashed(pins, _TOOLS)) and _UV.exists()
+        self.has_uv = run(*_PIP, "install", "--only-binary", ":all:", *hashed(pins, _TOOLS))
 
     def install(self, python: Path, *arguments: str | Path) -> None:
         """Install or reinstall packages for `python`, without their dependencies. Exit if that fails."""
@@ -102,6 +102,6 @@ class Installer:
 
 
 if __name__ == "__main__":
-    if not Installer().has_uv:
+    if not (Installer().has_uv and _UV.exists()):
         raise failure("uv could not be installed")
     os.execv(_UV, [str(_UV), *sys.argv[1:]])  # noqa: S606 - the caller's own arguments
