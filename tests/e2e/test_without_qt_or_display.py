@@ -91,7 +91,7 @@ def test_window_without_display_suggests_alternatives(tmp_path: Path) -> None:
 def test_typo_without_display_suggests_command(tmp_path: Path) -> None:
     code, _, err = run(["-m", "helios_desktop", "docter"], {}, tmp_path)
     assert code == 1
-    assert ("“doctor”" in err) is True
+    assert ("`doctor`" in err) is True
 
 
 @pytest.mark.slow
