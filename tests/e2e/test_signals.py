@@ -27,6 +27,11 @@ async def in_job(*_arguments, **_streams):
 async def in_thread(*_arguments, **_streams):
     await asyncio.to_thread(work)
 
+async def in_released_lock(*_arguments, **_streams):
+    with (lock := threading.Lock()):
+        lock.release()  # as `Thread.start` does, just before it waits
+        work()
+
 process.EXIT_DEADLINE_S = 0.1
 info.info = globals()[sys.argv[1]]
 sys.argv[1:] = ["info", "a.helios"]
@@ -35,7 +40,7 @@ sys.exit(main())
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("where", ["in_job", "in_thread"])
+@pytest.mark.parametrize("where", ["in_job", "in_thread", "in_released_lock"])
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, -signal.SIGINT), (signal.SIGTERM, 143)])
 def test_one_signal_ends_a_command_that_never_checks_for_it(where: str, number: int, code: int, tmp_path: Path) -> None:
     with subprocess.Popen(
