@@ -1,6 +1,6 @@
 """In-memory read model of a cluster: current state, recent events and time series."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import partial
 
 from msgspec.structs import replace
@@ -41,10 +41,17 @@ def apply_as_recorded(
     if stored is None:
         return after, events
 
-    stored_incidents = (event.body for event in stored if isinstance(event.body, Incident))
-    latest_by_key = {incident.key: incident for incident in (*state.open_incidents, *stored_incidents)}
+    # Changes that emit no event, such as a growing duration, were not stored and must come from the reducer.
+    changed_keys = {incident.key for incident in _incidents_in(events)}
+    continued = (incident for incident in after.open_incidents if incident.key not in changed_keys)
+
+    latest_by_key = {incident.key: incident for incident in (*state.open_incidents, *continued, *_incidents_in(stored))}
     open_incidents = tuple(incident for incident in latest_by_key.values() if not incident.is_closed)
     return replace(after, open_incidents=open_incidents), stored
+
+
+def _incidents_in(events: Iterable[Event]) -> list[Incident]:
+    return [event.body for event in events if isinstance(event.body, Incident)]
 
 
 class ClusterProjection:
