@@ -50,5 +50,5 @@ for program in /usr/bin/helios-desktop helios-desktop-cli/helios-desktop; do
     $program check etcd --watch 1
     $program report night.helios --out report.html
     timeout 20 $program etcd >overview || [ $? = 124 ]
-    grep -F '★ leader' overview
+    grep -w Leader overview
 done
