@@ -22,7 +22,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.times import TimeBounds
 from tests.support.examples import examples
 from tests.support.incidents import incident_of
-from tests.support.reducer_driver import NS, STOPPED, three_node_driver
+from tests.support.reducer_driver import NS, STOPPED, latency, peer, three_node_driver
 
 START_NS = 1_800_000_000 * NS
 
@@ -78,6 +78,25 @@ def test_no_data_alert_explains_rejected_connection(cause: Cause, reason: str) -
 
     (alert,) = cluster.changed
     assert alert.text.endswith(f"The monitor cannot connect: {reason}.")
+
+
+def test_lost_gateway_alert_outlasts_its_diagnosis() -> None:
+    """An incident that explains the missing status is not evidence that the gateway is back."""
+    cluster = ClusterWithAlerts()
+    cluster.driver.phase("node3", Phase.BACKOFF, Cause.TIMEOUT)
+    for _ in range(5):  # the leader still reaches node3
+        cluster.driver.beat(but=("node3",))
+        contact = {"last_contact_unix": cluster.driver.now_ns // NS}
+        cluster.driver.frame("node1", "latency", latency(peer("node2") | contact, peer("node3") | contact))
+        cluster.wait(4)
+    assert [alert.key for alert in cluster.changed] == [("observer_lost", "node3")]
+
+    cluster.wait(60, but=("node3",))
+    assert [(alert.kind, alert.until_ns) for alert in cluster.changed] == [("observer_lost", None), ("incident", None)]
+
+    cluster.driver.phase("node3", Phase.LIVE)
+    cluster.wait(60)
+    assert not cluster.alerts.active
 
 
 def test_quick_node_recovery_raises_no_alert() -> None:
