@@ -50,10 +50,10 @@ def caught_signals(on_signal: Callable[[CommandResult], None]) -> Iterator[None]
 @contextmanager
 def _signal_handlers(on_first_signal: Callable[[CommandResult], object] | None) -> Iterator[None]:
     deadline: threading.Timer | None = None
-    is_exiting = False
+    exit_request: SystemExit | None = None
 
     def handle(number: int, _frame: FrameType | None) -> None:
-        nonlocal deadline, is_exiting
+        nonlocal deadline, exit_request
         result = CommandResult(StopReason.INTERRUPTED if number == signal.SIGINT else StopReason.TERMINATED)
         if signal.Signals(number).name == "SIGHUP":
             # A closing terminal often sends SIGHUP twice. Ignore repeats so that files can be finalized.
@@ -65,15 +65,20 @@ def _signal_handlers(on_first_signal: Callable[[CommandResult], object] | None) 
                 return
         elif number != signal.SIGINT:
             return  # `timeout` sends SIGTERM twice; ignore the repeat so that files can be finalized
-        is_exiting = True
-        raise SystemExit(result.code)
+        exit_request = SystemExit(result.code)
+        raise exit_request
 
     before = {number: signal.signal(number, handle) for number in exit_signals()}
     try:
         yield
+    except Exception:
+        # The handler raises at any point, which can break a library's cleanup, as in `Thread.start`.
+        if exit_request is not None:
+            raise exit_request from None
+        raise
     finally:
         # Keep the deadline while exiting, because interpreter shutdown waits for all threads.
-        if deadline is not None and not is_exiting:
+        if deadline is not None and exit_request is None:
             deadline.cancel()
         for number, handler in before.items():
             if signal.getsignal(number) is not signal.SIG_IGN:

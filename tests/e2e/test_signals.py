@@ -32,6 +32,10 @@ async def in_released_lock(*_arguments, **_streams):
         lock.release()  # as `Thread.start` does, just before it waits
         work()
 
+async def in_task_group(*_arguments, **_streams):
+    async with asyncio.TaskGroup() as group:
+        group.create_task(in_released_lock())
+
 process.EXIT_DEADLINE_S = 0.1
 info.info = globals()[sys.argv[1]]
 sys.argv[1:] = ["info", "a.helios"]
@@ -40,7 +44,7 @@ sys.exit(main())
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("where", ["in_job", "in_thread", "in_released_lock"])
+@pytest.mark.parametrize("where", ["in_job", "in_thread", "in_released_lock", "in_task_group"])
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, -signal.SIGINT), (signal.SIGTERM, 143)])
 def test_one_signal_ends_a_command_that_never_checks_for_it(where: str, number: int, code: int, tmp_path: Path) -> None:
     with subprocess.Popen(
