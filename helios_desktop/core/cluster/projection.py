@@ -32,7 +32,7 @@ def apply_as_recorded(
         state: The state before the observation.
         observation: The next observation.
         stored: The events that the other version recorded for the observation. They replace the derived events, and
-            determine which incidents open and close. With None, this is the same as `apply_observation`.
+            determine which incidents open and close, and their causes. With None, this is `apply_observation`.
 
     Returns:
         The new state, and the events.
