@@ -20,7 +20,7 @@ from helios_desktop.service.config.validation import check_config, check_exposur
 from helios_desktop.service.overview import simulate
 from helios_desktop.service.plugins import PLUGINS
 from helios_gateway import logs
-from helios_gateway.accounts.account_database import AccountFile, AccountFileError, DemoOrStoredAccounts, default_path
+from helios_gateway.accounts.account_database import AccountFile, AccountFileError, DemoOrStoredAccounts
 from helios_gateway.admission.access import AccessRules
 from helios_gateway.admission.addresses import ANY_ADDRESS, is_loopback
 from helios_gateway.admission.certificates import CertificateError, Certificates
@@ -271,7 +271,7 @@ def check_files(loaded: LoadedConfig) -> Config:
     check_config(loaded)
     _certificates(loaded.config)
     read_metrics_token(loaded.config.access.metrics_token_file)
-    with closing(AccountFile(_accounts_path(loaded.config))) as file:
+    with closing(AccountFile(loaded.config.accounts.path)) as file:
         if file.exists():
             file.load()
         check_exposure(loaded, file.path, has_accounts=bool(file))
@@ -294,7 +294,7 @@ def serve(config: Config, read_config: Callable[[], Config], secrets: Mapping[st
     """
     tune()
     logs.configure(config.log.level, config.log.format)
-    file = AccountFile(_accounts_path(config))
+    file = AccountFile(config.accounts.path)
     try:
         server = config.server
         is_demo_allowed = not config.accounts.file and is_loopback(server.host) and not server.behind_proxy
@@ -375,10 +375,6 @@ def _public_url(port: Port, server: ServerSettings) -> str:
     if server.host in ANY_ADDRESS and server.allowed_hosts:
         return f"{port.url.partition('://')[0]}://{server.allowed_hosts[0]}:{port.number}"
     return port.url
-
-
-def _accounts_path(config: Config) -> Path:
-    return Path(config.accounts.file) if config.accounts.file else default_path()
 
 
 def _certificates(config: Config) -> Certificates | None:

@@ -2,6 +2,7 @@
 
 import getpass
 import ipaddress
+import os
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
@@ -9,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 import click
+from click.core import ParameterSource
 
 from helios_desktop.core.system.command_line import Command, Group, collected_output
 from helios_gateway.accounts.account_database import AccountDatabase, AccountFileError, StoredAccount, default_path
@@ -63,13 +65,27 @@ def _check_username(context: click.Context, _parameter: click.Parameter, name: s
     return name
 
 
+def _resolve_accounts(context: click.Context, _parameter: click.Parameter, path: Path | None) -> Path | None:
+    """Return the value of `--accounts`, or the account file that a gateway with the same configuration uses."""
+    if path is not None or context.resilient_parsing:
+        return path
+
+    from helios_desktop.service.config import loader  # noqa: PLC0415 - slow
+
+    try:
+        loaded = loader.read_config(context.find_root().params["config"], os.environ, {})
+    except loader.ConfigError as error:
+        raise click.UsageError(str(error)) from None
+    return loaded.config.accounts.path
+
+
 _name_argument = click.argument("name", callback=_check_username)
 _accounts_option = click.option(
     "--accounts",
     type=_FILE,
     metavar="FILE",
-    default=default_path,
-    help="Account file (default: accounts.sqlite in the user's data directory, ~/.local/share/helios-gateway).",
+    callback=_resolve_accounts,
+    help="Account file (default: the gateway's, see `helios-gateway user --help`).",
 )
 _password_option = click.option(
     "--password-file", type=_FILE, metavar="FILE", help="Read the password from this file instead of prompting."
@@ -78,7 +94,12 @@ _password_option = click.option(
 
 @click.group(cls=Group, no_args_is_help=False)
 def user() -> None:
-    """Manage helios-gateway user accounts."""
+    """Manage helios-gateway user accounts.
+
+    Without --accounts, these commands find the account file as the gateway does: from HELIOS_GATEWAY_ACCOUNTS_FILE,
+    then from the configuration file (`helios-gateway --config FILE user ...`). The default is accounts.sqlite in the
+    user's data directory, ~/.local/share/helios-gateway.
+    """
 
 
 @user.command("list", cls=_Command)
@@ -107,7 +128,7 @@ def add(name: str, role: str, password_file: Path | None, accounts: Path) -> Non
     print(f"Added {name} as {_WITH_ARTICLE[AccountRole(role)]} to {accounts}")
     if is_first and accounts == default_path():
         print("This is the first account, so the demo accounts are now disabled")
-    elif is_first:
+    elif is_first and click.get_current_context().get_parameter_source("accounts") is ParameterSource.COMMANDLINE:
         print("If helios-gateway uses another file, set `file` under [accounts] in its configuration")
 
 

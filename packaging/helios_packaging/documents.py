@@ -36,7 +36,7 @@ _FILES: Final = {
         ("/etc/helios-gateway.toml", "the configuration that the systemd unit reads, if it exists"),
         (
             "~/.local/share/helios-gateway/accounts.sqlite",
-            "accounts, unless --accounts or the configuration names another file",
+            "accounts, unless --accounts, HELIOS_GATEWAY_ACCOUNTS_FILE or the configuration names another file",
         ),
     ),
 }

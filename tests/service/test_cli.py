@@ -33,7 +33,8 @@ from tests.support.systems import DATA_HOME, posix_files
         (["user", "add", "ada", "--accounts", "--role"], "Option '--accounts' requires an argument"),
         (["--colour"], "No such option"),
         (["serve"], "No such command 'serve'"),
-        (["--config", "a.toml", "user", "list"], "--config does not apply to `helios-gateway user`"),
+        (["--config", "a.toml", "--port", "1", "user", "list"], "--port does not apply to `helios-gateway user`"),
+        (["--config", "a.toml", "user", "list"], "a.toml: no such file"),
     ],
 )
 def test_wrong_argument_prints_one_line_and_exits_with_2(
@@ -64,7 +65,9 @@ def test_new_files_are_private_whatever_the_umask_was(arguments: list[str]) -> N
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("arguments", [["--help"], ["user", "list"]])
+@pytest.mark.parametrize(
+    "arguments", [["--help"], ["user", "list", "--help"], ["user", "list", "--accounts", "absent"]]
+)
 def test_help_and_accounts_do_not_load_the_service(arguments: list[str], tmp_path: Path) -> None:
     command = [sys.executable, "-X", "importtime", "-m", "helios_desktop.service", *arguments]
     process = subprocess.run(command, capture_output=True, text=True, env=os.environ | {DATA_HOME: str(tmp_path)})

@@ -1,10 +1,12 @@
 """Gateway configuration schema and defaults. The [limits] and [tokens] sections are defined where they are used."""
 
+from pathlib import Path
 from typing import Annotated, Literal
 
 from msgspec import Meta, Struct, field
 
 from helios_desktop.core.model.observation import MAX_SLOWDOWN
+from helios_gateway.accounts.account_database import default_path
 from helios_gateway.accounts.auth import TokenLifetimes
 from helios_gateway.admission.addresses import MAX_PORT
 from helios_gateway.admission.limits import Limits
@@ -98,6 +100,11 @@ class AccountSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
             is_path=True,
         ),
     ] = ""
+
+    @property
+    def path(self) -> Path:
+        """The configured account file, or the default file."""
+        return Path(self.file) if self.file else default_path()
 
 
 class AccessSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):

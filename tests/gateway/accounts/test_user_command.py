@@ -242,6 +242,54 @@ def test_root_creates_file_as_directory_owner(
     assert database.find("ada") is not None
 
 
+@pytest.mark.parametrize(
+    ("variable", "options", "expected_file"),
+    [
+        ("variable.sqlite", [], "variable.sqlite"),
+        (None, ["--config", "etc/gateway.toml"], "etc/config.sqlite"),
+        ("variable.sqlite", ["--config", "etc/gateway.toml"], "variable.sqlite"),
+    ],
+)
+def test_account_is_added_to_the_gateways_file(
+    variable: str | None,
+    options: list[str],
+    expected_file: str,
+    terminal: ScriptedTerminal,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("etc").mkdir()
+    Path("etc/gateway.toml").write_text('[accounts]\nfile = "config.sqlite"\n')
+    if variable:
+        monkeypatch.setenv("HELIOS_GATEWAY_ACCOUNTS_FILE", variable)
+    terminal.answers = [SECRET, SECRET]
+
+    assert cli.main([*options, "user", "add", "ada"]) == 0
+
+    assert capsys.readouterr().out == f"Added ada as a reader (readonly) to {Path(expected_file)}\n"
+    assert cli.main([*options, "--cluster", "localhost:8080", "--check-config"]) == 0  # a recorder needs an account
+
+
+def test_accounts_option_overrides_the_variable(
+    add: Callable[..., None], database: AccountDatabase, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HELIOS_GATEWAY_ACCOUNTS_FILE", str(tmp_path / "variable.sqlite"))
+
+    add("ada")
+
+    assert database.find("ada") is not None
+
+
+def test_misspelled_variable_is_refused(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+    monkeypatch.setenv("HELIOS_GATEWAY_ACCOUNT_FILE", "accounts.sqlite")
+
+    assert cli.main(["user", "add", "ada"]) == 2
+
+    assert "HELIOS_GATEWAY_ACCOUNTS_FILE" in capsys.readouterr().err
+
+
 def test_default_account_file_is_in_the_user_data_directory(
     terminal: ScriptedTerminal, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
