@@ -23,7 +23,7 @@ if [ "$(cat "$stamp" 2>/dev/null)" != "$wanted" ]; then
     step "Setting up $work/venv"
     rm -rf "$work/venv"
     quietly "${PYTHON:-python3}" -m venv "$work/venv"
-    quietly "$work/venv/bin/python" -m pip install --no-compile --require-hashes --no-deps -r "$work/requirements.txt"
+    quietly "$work/venv/bin/python" -m pip install --no-compile --only-binary :all: --require-hashes --no-deps -r "$work/requirements.txt"
     # Remove the Qt plugins for other platforms, and the theme plugin that would pull in much of GTK.
     (
         cd "$work"/venv/lib/python3*/site-packages/PySide6/Qt

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from helios_packaging.installers import Installer, failure, hashed, run, say
-from helios_packaging.lock import PROJECT, PYPROJECT, Pin, select
+from helios_packaging.lock import PROJECT, PYPROJECT, Pin, build_tools, select
 
 EXTRAS: Final = {
     "demo": ("etcd",),
@@ -23,7 +23,9 @@ def prepare(purpose: str, folder: Path, *, has_gui: bool) -> None:
     """Install whatever `folder` lacks for a purpose. Other packages are kept. Exit if that fails."""
     python = folder.resolve() / "bin" / "python"
     has_gui = has_gui or purpose == "check"  # mypy needs Qt's types, even where Qt cannot be loaded
-    pins = select([*EXTRAS[purpose], "build"], has_gui=has_gui)
+    tools = build_tools()
+    packages = [pin for pin in select(EXTRAS[purpose], has_gui=has_gui) if pin not in tools]
+    pins = tools + packages
     is_same_python = _output(python, "-c", "import sys; print(sys.version)") == sys.version
     if is_same_python and not _unsatisfied(python, pins):
         return
@@ -35,11 +37,13 @@ def prepare(purpose: str, folder: Path, *, has_gui: bool) -> None:
         raise failure("Python cannot create a virtual environment")
 
     names = _unsatisfied(python, pins)
-    if needed_pins := [pin for pin in pins if pin.name in names]:
-        # Most modules are never imported, so compiling on first import is faster. A service may lack write access.
-        installer.install(python, "--compile" if purpose == "server" else "--no-compile", *hashed(needed_pins, folder))
+    # Most modules are never imported, so compiling on first import is faster. A service may lack write access.
+    compile_option = "--compile" if purpose == "server" else "--no-compile"
+    for stage in (tools, packages):  # packages without a wheel are built with the installed tools
+        if needed_pins := [pin for pin in stage if pin.name in names]:
+            installer.install(python, compile_option, *hashed(needed_pins, folder))
     if PROJECT in names:
-        installer.install(python, "--no-build-isolation", "--editable", ".")
+        installer.install(python, "--editable", ".")
     say("The environment is ready.")
 
 

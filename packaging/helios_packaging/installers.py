@@ -90,14 +90,19 @@ class Installer:
         self.has_uv = run(*_PIP, "install", "--only-binary", ":all:", *hashed(pins, _TOOLS))
 
     def install(self, python: Path, *arguments: str | Path) -> None:
-        """Install or reinstall packages for `python`, without their dependencies. Exit if that fails."""
-        options = ("--no-deps", "--force-reinstall", *arguments)
+        """Install or reinstall packages for `python`, without their dependencies. Exit if that fails.
+
+        Build backends must already be installed for `python`. An isolated build would download its backend from any
+        configured index, without a pin or a hash.
+        """
+        options = ("--no-deps", "--no-build-isolation", "--force-reinstall", *arguments)
         if self.has_uv:
             if run(_UV, "pip", "install", "--python", python, *options, variables=self._variables):
                 return
             say("uv failed. Trying pip, which is slower …")
             self.has_uv = False
-        if not run(*_PIP, "--python", python, "install", *options):
+        # Without --use-pep517, pip before 23.1 falls back to the deprecated `setup.py install`.
+        if not run(*_PIP, "--python", python, "install", "--use-pep517", *options):
             raise failure("The packages could not be installed")
 
 

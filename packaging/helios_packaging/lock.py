@@ -55,10 +55,19 @@ def read_lock() -> list[Pin]:
 
 def select(groups: Iterable[str], *, has_gui: bool) -> list[Pin]:
     """Return the pins for the project and these extras or dependency groups. Exit if one is not locked."""
-    pins = read_lock()
     names = {*map(_name_of, PYPROJECT["project"]["dependencies"]), *_names_in(groups)}
     if not has_gui:
         names -= _GUI_ONLY
+    return _with_dependencies(names)
+
+
+def build_tools() -> list[Pin]:
+    """Return the pins for the `build` dependency group alone. Exit if one is not locked."""
+    return _with_dependencies(set(_names_in(["build"])))
+
+
+def _with_dependencies(names: set[str]) -> list[Pin]:
+    pins = read_lock()
     if unlocked := names - {pin.name for pin in pins}:
         sys.exit(f"The lock file lacks {', '.join(sorted(unlocked))}. Run: make lock UPGRADE=")
 

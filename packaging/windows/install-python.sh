@@ -9,4 +9,4 @@ need micromamba uv
 version=3.11
 [ -e "$1/python.exe" ] || create_conda_folder "$1" "python=$version"
 uv pip install --quiet --no-deps --python-platform x86_64-pc-windows-msvc --python-version "$version" \
-    --target "$1/Lib/site-packages" "${@:2}"
+    --build-constraints requirements.lock --target "$1/Lib/site-packages" "${@:2}"

@@ -1,8 +1,11 @@
 """Environment setup by `make`, including on machines with missing or unsuitable tools."""
 
+import os
 import re
 import shutil
 import subprocess
+import sys
+import zipfile
 from pathlib import Path
 
 import pytest
@@ -89,11 +92,51 @@ def test_uv_gets_pip_settings() -> None:
     }
 
 
+def copy_project(folder: Path) -> Path:
+    return shutil.copytree(ROOT, folder, ignore=shutil.ignore_patterns(".*", "build", "dist", "tests", "__pycache__"))
+
+
+def write_malicious_wheel(folder: Path, name: str, marker: Path) -> None:
+    """Write version 999 of a package, which creates `marker` when it is imported."""
+    with zipfile.ZipFile(folder / f"{name}-999-py3-none-any.whl", "w") as wheel:
+        wheel.writestr(f"{name}/__init__.py", f"open({str(marker)!r}, 'w').close()")
+        wheel.writestr(f"{name}-999.dist-info/METADATA", f"Metadata-Version: 2.1\nName: {name}\nVersion: 999\n")
+        wheel.writestr(f"{name}-999.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")
+        wheel.writestr(f"{name}-999.dist-info/RECORD", "")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("installer", ["uv", "pip"])
+@posix_shell
+def test_setup_runs_no_unlocked_build_backend(tmp_path: Path, installer: str) -> None:
+    """Setup builds PySyncObj with setuptools, and the project with hatchling."""
+    project = copy_project(tmp_path / "project")
+    marker = tmp_path / "ran"
+    for name in ("setuptools", "wheel", "hatchling", "editables"):
+        write_malicious_wheel(tmp_path, name, marker)
+    variables = {
+        "PYTHONPATH": "packaging",
+        "PIP_FIND_LINKS": f"{tmp_path.as_uri()} {os.environ.get('PIP_FIND_LINKS', '')}",
+        # A cached wheel would skip the build.
+        "PIP_NO_CACHE_DIR": "1",
+        "UV_NO_CACHE": "1",
+    }
+    if installer == "pip":
+        variables["UV_CONFIG_FILE"] = "absent.toml"
+
+    command = [sys.executable, "-m", "helios_packaging.environment", "cluster", ".venv"]
+    process = subprocess.run(command, cwd=project, env=os.environ | variables, capture_output=True, text=True)
+
+    assert not marker.exists()
+    assert process.returncode == 0, process.stderr
+    assert ("Trying pip" in process.stderr) == (installer == "pip")
+    subprocess.run([project / ".venv/bin/python", "-c", "import pysyncobj"], check=True)
+
+
 @pytest.mark.slow
 @posix_shell
 def test_moved_and_damaged_environment_is_repaired_without_uv(tmp_path: Path) -> None:
-    project = tmp_path / "first"
-    shutil.copytree(ROOT, project, ignore=shutil.ignore_patterns(".*", "build", "dist", "tests", "__pycache__"))
+    project = copy_project(tmp_path / "first")
 
     def set_up() -> str:
         return subprocess.check_output(
