@@ -30,6 +30,7 @@ from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.source_options import ResolvedSource
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.config.resolve import SourceOptions
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
@@ -349,3 +350,17 @@ def test_help_on_a_full_disk_is_an_error(
         patch.setattr(sys, "stdout", Full())
         assert main.main(line.split()) == 1
     assert "Cannot write the output: No space left on device." in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("is_saved", [False, True])
+def test_saved_cluster_is_not_a_typo(
+    is_saved: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr("helios_desktop.cli.commands.window.has_display", lambda: False)
+    monkeypatch.setattr("helios_desktop.core.config.saved_clusters.config_path", lambda name, _folder: tmp_path / name)
+    if is_saved:
+        SavedClusters().save(SavedCluster(id="a", name="prod", addresses=("ftp://invalid",)))
+
+    for arguments in (["prod"], ["prod", "--no-such-option"]):
+        assert main.main(arguments) != 0
+        assert ("`record`" in capsys.readouterr().err) is not is_saved

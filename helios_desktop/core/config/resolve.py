@@ -13,14 +13,20 @@ from typing import Final
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, check_tls_files, with_tls
 from helios_desktop.core.config.credential_store import CredentialStore
-from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters, absolute_path
+from helios_desktop.core.config.saved_clusters import (
+    SavedCluster,
+    SavedClusterError,
+    SavedClusters,
+    absolute_path,
+    slug_of,
+)
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name, split_addresses
 from helios_desktop.core.sources.net.address import MAX_PORT, Address, AddressError, short_name
 from helios_desktop.core.sources.net.credentials import Credentials, clean_token
 from helios_desktop.core.sources.net.endpoint import Ask, Question
-from helios_desktop.core.sources.net.failures import explain
+from helios_desktop.core.sources.net.failures import detail_of, explain
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE, Tls, TrustError
 from helios_desktop.core.sources.registry import SOURCES, accepts_tokens, source_of_scheme
 from helios_desktop.core.sources.source import MemberSource
@@ -248,11 +254,54 @@ async def _reload_credentials(
 
 def _saved_cluster(name: str, saved_clusters: SavedClusters) -> SavedCluster | None:
     try:
-        return saved_clusters.get(name)
+        return find_saved_cluster(name, saved_clusters)
     except SavedClusterError as error:
         if looks_like_address(name):
             return None  # an invalid profiles.toml must not prevent connecting by address
         raise ResolveError(str(error)) from None
+
+
+def find_saved_cluster(name: str, saved_clusters: SavedClusters) -> SavedCluster | None:
+    """Return the saved cluster that the user means by `name`, or None.
+
+    A name that the user chose outranks an address. A name that a recorder chose outranks nothing, or else the recorder
+    would receive the password meant for another cluster.
+
+    Raises:
+        InvalidSourceError: A recorder chose the name, and it also has another meaning.
+        SavedClusterError: `profiles.toml` is unreadable or invalid.
+    """
+    saved = saved_clusters.get(name)
+    if saved is None or name == saved.id or not saved.is_named_by_server:
+        return saved
+
+    rival = next((other for other in saved_clusters.list() if other != saved and other.answers_to(name)), None)
+    if rival is not None:
+        other_meaning = f"the saved cluster “{rival.name}” (ID {rival.id})"
+    elif _is_address(name):
+        other_meaning = f"the address {name}"
+    else:
+        return saved
+    raise InvalidSourceError(
+        f"Ambiguous name: “{name}” means both {other_meaning} and the recorder's cluster at {saved.addresses[0]} "
+        f"(ID {saved.id}). Nothing was sent. Rename or remove the recorder's cluster in the app, "
+        f"or in {saved_clusters.path}."
+    )
+
+
+def _is_address(name: str) -> bool:
+    try:
+        parse_addresses(name)
+    except AddressError:
+        return False
+    return looks_like_address(name) or source_of_scheme(name) is not None
+
+
+def copy_name(recorder: SavedCluster, listed_name: str) -> str:
+    """Return the name `RECORDER/NAME`, under which to save a cluster from a recorder's list."""
+    # After a host name, NAME would read as the path of an address.
+    prefix = slug_of(recorder.name) if looks_like_address(recorder.name) else recorder.name
+    return f"{prefix}/{detail_of(listed_name)}"
 
 
 def looks_like_address(name: str) -> bool:

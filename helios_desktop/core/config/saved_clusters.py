@@ -15,8 +15,10 @@ import secrets
 import unicodedata
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from itertools import chain, count
 from pathlib import Path
 from typing import Annotated, Final
+from urllib.parse import unquote
 
 import msgspec
 from msgspec import Meta, Struct
@@ -38,9 +40,11 @@ from helios_desktop.core.config.toml_file import (
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S
+from helios_desktop.core.sources.net.failures import detail_of
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.core.sources.registry import SOURCES, accepts_tokens
 from helios_desktop.core.system.atomic_file import write_atomically
+from helios_protocol.endpoints import CLUSTER_PREFIX
 from helios_protocol.topics import ALL_TOPICS, Topic
 
 FILE: Final = "profiles.toml"
@@ -114,6 +118,18 @@ class SavedCluster(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fiel
         )
 
     @property
+    def is_named_by_server(self) -> bool:
+        """Whether a recorder may have chosen the whole name, as it did for the copies that 0.10.0 saved."""
+        if len(self.addresses) != 1:
+            return False
+        root, _slash, listed_name = self.addresses[0].rpartition("/")
+        return root.endswith(CLUSTER_PREFIX) and detail_of(unquote(listed_name)) == self.name
+
+    def answers_to(self, name: str) -> bool:
+        """Return whether `name` is this cluster's ID or, ignoring case, its name."""
+        return name == self.id or name.casefold() == self.name.casefold()
+
+    @property
     def is_unsupported(self) -> bool:
         """Whether the addresses are valid, but this installation cannot connect to any of them."""
         try:
@@ -145,6 +161,12 @@ def absolute_path(text: str) -> str:
         return text
     # `Path.expanduser` raises an error for an unknown user.
     return str(Path(os.path.expanduser(text)).absolute())  # noqa: PTH111
+
+
+def slug_of(name: str) -> str:
+    """Reduce a name to lowercase ASCII letters, digits and hyphens."""
+    ascii_name = unicodedata.normalize("NFKD", name).encode("ascii", "ignore").decode().lower()
+    return re.sub(r"[^a-z0-9]+", "-", ascii_name).strip("-") or "profile"
 
 
 class SavedClusterError(Exception):
@@ -181,6 +203,7 @@ class SavedClusters:
         """Find a saved cluster by exact name, then by case-insensitive name, then by ID.
 
         Returns None if there is no match. Raises `SavedClusterError` if `profiles.toml` is unreadable or invalid.
+        Use `resolve.find_saved_cluster` for user input, which may also be an address.
         """
         saved_clusters = self.list()
         folded = name.casefold()
@@ -193,14 +216,18 @@ class SavedClusters:
         """Return the cluster with this ID, or None. Raises `SavedClusterError` if the file is unreadable or invalid."""
         return next((saved_cluster for saved_cluster in self.list() if saved_cluster.id == saved_id), None)
 
+    def unused_name(self, name: str) -> str:
+        """Return `name`, with a number such as "(2)" appended if it is a saved cluster's name or ID."""
+        saved_clusters = self.list()
+        candidates = chain([name], (f"{name} ({number})" for number in count(2)))
+        return next(text for text in candidates if not any(other.answers_to(text) for other in saved_clusters))
+
     def new_id(self, name: str) -> str:
         """Generate an ID from a cluster's name and a random suffix, such as "orders-3fa9c1". Nothing is saved.
 
         The suffix keeps a new cluster from inheriting the history of a deleted cluster with the same name.
         """
-        ascii_name = unicodedata.normalize("NFKD", name).encode("ascii", "ignore").decode().lower()
-        slug = re.sub(r"[^a-z0-9]+", "-", ascii_name).strip("-") or "profile"
-        return f"{slug}-{secrets.token_hex(3)}"
+        return f"{slug_of(name)}-{secrets.token_hex(3)}"
 
     def save(self, saved_cluster: SavedCluster) -> None:
         """Add a cluster to `profiles.toml`, or replace the cluster with the same ID.

@@ -22,6 +22,7 @@ from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.model.member_report import safe_name
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.sources.net.address import short_name
+from helios_desktop.core.sources.net.redaction import Redactor
 from helios_protocol.json_codec import DECODE_ERRORS
 
 PROTOCOL: Final = f"helios-observations-{FOLD_VERSION}"
@@ -64,10 +65,12 @@ class NamedCheckpoint(Checkpoint):
         The checkpoint's name is used only if `config` still has the default name derived from its addresses. The label
         and the colour apply only if `config.environment` is empty.
         """
+        redactor = Redactor(config.credentials.password, config.credentials.token)
         if self.name and config.name == short_name(config.addresses):
-            config = replace(config, name=safe_name(self.name))
+            config = replace(config, name=safe_name(redactor.name(self.name)))
         if not config.environment:
-            config = replace(config, environment=safe_name(self.environment)[:_MAX_LABEL], colour=self.colour)
+            label = safe_name(redactor.name(self.environment))[:_MAX_LABEL]
+            config = replace(config, environment=label, colour=self.colour)
         return config
 
 

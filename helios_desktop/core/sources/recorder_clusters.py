@@ -7,15 +7,21 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import detail_of
 from helios_protocol.endpoints import cluster_path
 
+MAX_NAMES: Final = 200
+"""Number of names to keep from a recorder's list, which is untrusted."""
 _MAX_LISTED: Final = 50
 
 
 @dataclass(frozen=True)
 class RecorderClusters:
-    """A recorder's address and the names of its clusters. The bare address serves the first one."""
+    """A recorder's address and the names of its clusters. The bare address serves the first one.
+
+    `omitted` counts the clusters beyond `MAX_NAMES`.
+    """
 
     root: Address
     names: tuple[str, ...]
+    omitted: int = 0
 
     def address_of(self, name: str) -> Address:
         """Return a cluster's own address."""
@@ -25,8 +31,8 @@ class RecorderClusters:
     def listing(self) -> str:
         """The clusters' addresses on one line."""
         text = ", ".join(str(self.address_of(name)) for name in self.names[:_MAX_LISTED])
-        omitted = len(self.names) - _MAX_LISTED
-        return f"{text} and {omitted} more" if omitted > 0 else text
+        omitted = len(self.names[_MAX_LISTED:]) + self.omitted
+        return f"{text} and {omitted} more" if omitted else text
 
     @property
     def notice(self) -> str:

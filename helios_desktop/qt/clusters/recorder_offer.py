@@ -9,6 +9,7 @@ from PySide6.QtWidgets import QMenu
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.sources.net.failures import detail_of
 from helios_desktop.core.sources.recorder_clusters import RecorderClusters
+from helios_desktop.core.text.formatting import count_text
 from helios_desktop.qt.widgets.buttons import ToolButton
 
 
@@ -42,8 +43,11 @@ class RecorderOffer(ToolButton):
     def _fill_menu(self) -> None:
         menu = self.menu()
         menu.clear()
-        if len(self.names) > 1:
-            menu.addAction("All", partial(self.chosen.emit, self.names))
+        if self._recorder is not None and len(self.names) > 1:
+            count = count_text(len(self.names))
+            if self._recorder.omitted:
+                count += f" listed of {count_text(len(self.names) + self._recorder.omitted)}"
+            menu.addAction(f"All ({count})", partial(self.chosen.emit, self.names))
             menu.addSeparator()
         for name in self.names:
             menu.addAction(detail_of(name).replace("&", "&&"), partial(self.chosen.emit, [name]))

@@ -1,4 +1,4 @@
-"""Confirmation prompts for sending a stored secret, and for saving TLS options given on the command line."""
+"""Confirmation prompts for sending a stored secret, opening many clusters, and saving one-off TLS options."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -31,6 +31,14 @@ def send_secret_box(config: ClusterConfig, parent: QWidget) -> QMessageBox:
     hosts = dict.fromkeys(destination.host for destination in config.unapproved)
     box = _question_box(config.name, f"Send the stored {secret} to {', '.join(hosts)}?", config.scope_changes, parent)
     box.addButton(YES).setText("Send")
+    return box
+
+
+def open_many_box(count: int, parent: QWidget) -> QMessageBox:
+    """Return a message box that asks whether to open `count` clusters. Its result is `YES` for *Open*."""
+    cost = "Each has its own connection, history and alerts, and must be closed separately."
+    box = _question_box("Open clusters", f"Open {count} clusters?", [cost], parent)
+    box.addButton(YES).setText("Open")
     return box
 
 

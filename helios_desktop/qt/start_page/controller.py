@@ -154,10 +154,7 @@ class StartController:
 
     async def _duplicate(self, saved_cluster: SavedCluster) -> None:
         saved_clusters = self._app.saved_clusters
-        names = {other.name.casefold() for other in saved_clusters.list()}
-        number = 2
-        while (name := f"{saved_cluster.name} ({number})").casefold() in names:
-            number += 1
+        name = saved_clusters.unused_name(saved_cluster.name)
         saved_clusters.save(replace(saved_cluster, id=saved_clusters.new_id(name), name=name))
 
     def _show_example(self) -> None:

@@ -9,11 +9,18 @@ import trustme
 from msgspec.structs import replace
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.resolve import InvalidSourceError, ResolveError, SourceOptions, resolve_cluster
+from helios_desktop.core.config.resolve import (
+    InvalidSourceError,
+    ResolveError,
+    SourceOptions,
+    copy_name,
+    resolve_cluster,
+)
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Question
+from helios_protocol.endpoints import cluster_path
 from helios_protocol.topics import Topic
 
 PROD = SavedCluster(
@@ -337,3 +344,51 @@ async def test_saved_skip_verify_and_metrics_port(user: User) -> None:
     assert config.skips_verify is True
     assert config.metrics_port == 9090
     assert (await user.find("Production", metrics_port=2381)).metrics_port == 2381
+
+
+def copy_of_0_10(listed_name: str) -> SavedCluster:
+    """Return the entry that 0.10.0 saved for a name in a recorder's list."""
+    address = f"https://lab.example.com:443{cluster_path(listed_name)}"
+    return SavedCluster(id="copy-3fa9c1", name=listed_name.strip(), addresses=(address,))
+
+
+@pytest.mark.parametrize(
+    ("listed_name", "typed"),
+    [
+        ("gw.example.com:8443", "gw.example.com:8443"),
+        (" GW.example.com:8443", "gw.example.com:8443"),
+        ("https://gw:8443/helios", "https://gw:8443/helios"),
+        ("a:8080,b:8080", "a:8080,b:8080"),
+        ("localhost", "localhost"),
+        ("etcd", "etcd"),
+        ("prod", "prod"),
+        ("PROD", "prod"),
+        ("production", "production"),
+    ],
+)
+async def test_recorders_name_displaces_nothing(tmp_path: Path, listed_name: str, typed: str) -> None:
+    user = User(tmp_path)
+    copy = copy_of_0_10(listed_name)
+    user.saved_clusters.save(copy)
+    with user.saved_clusters.path.open("a", encoding="utf-8") as file:
+        file.write('[profiles.prod]\nname = "Production"\naddresses = ["raft:8443"]\n')
+
+    with pytest.raises(InvalidSourceError, match="Ambiguous name") as refusal:
+        await user.find(typed, username="ops")
+
+    assert copy.addresses[0] in str(refusal.value)
+    assert not user.questions
+    assert (await user.find(copy.id)).saved_id == copy.id
+
+
+@pytest.mark.parametrize("saved", [copy_of_0_10("orders"), replace(PROD, name="gw.example.com:8443")])
+async def test_unambiguous_and_user_chosen_names_work(tmp_path: Path, saved: SavedCluster) -> None:
+    user = User(tmp_path)
+    user.saved_clusters.save(saved)
+
+    assert (await user.find(saved.name)).saved_id == saved.id
+
+
+@pytest.mark.parametrize(("recorder", "name"), [("Lab", "Lab/orders"), ("gw.example.com", "gw-example-com/orders")])
+def test_copy_name_is_no_path_on_a_host(recorder: str, name: str) -> None:
+    assert copy_name(replace(PROD, name=recorder), "orders") == name

@@ -8,13 +8,17 @@ import pytest
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.projection import blank_projection
+from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.observation import Observation, tick
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.relay import NamedCheckpoint
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
+from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_protocol.timestamps import NS
 from tests.core.monitor.constants import CONFIG, START_NS
 
@@ -37,3 +41,13 @@ async def test_impossible_time_from_a_gateway_is_ignored(tmp_path: Path, at_ns: 
     assert await monitor.close_recording() == 0
     with JournalReader(appender.path) as reader:
         assert [item for _seq, item in reader.observations()] == [tick(START_NS + NS)]
+
+
+def test_recorders_name_is_redacted_and_is_no_key() -> None:
+    config = ClusterConfig("gw:8080", parse_addresses("gw:8080"), Credentials("ops", "hunter2"))
+    checkpoint = NamedCheckpoint(START_NS, 0, FOLD_VERSION, b"", b"", name="prod hunter2", environment="hunter2")
+
+    named = checkpoint.applied_to(config)
+
+    assert (named.name, named.environment) == ("prod …", "…")
+    assert named.settings_key == config.settings_key

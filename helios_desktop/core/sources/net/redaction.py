@@ -104,6 +104,10 @@ class Redactor:
         # Append an ellipsis, since the server may have truncated the text in the middle of a secret.
         return detail_of(self._hide(text[:_MAX_SEARCHED_CHARACTERS] + " …").removesuffix(" …"))
 
+    def name(self, text: str) -> str:
+        """Redact secrets of any length from a cluster name or label."""
+        return self._hide(text)
+
     def error(self, text: str, exempt: Collection[str | None] = ()) -> str:
         """Redact secrets from an error message or an unrecognized message.
 
