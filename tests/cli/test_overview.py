@@ -16,7 +16,7 @@ from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.observation import Observation, Phase, tick
-from helios_desktop.core.monitor.journaling import journaled_monitor
+from helios_desktop.core.monitor.journaling import Journaling
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_system.tasks import in_background
 from tests.support.etcd.captures import observations
@@ -107,9 +107,8 @@ async def test_history_in_use_is_taken_over(
     source: ResolvedSource, tmp_path: Path, out: OutputStream, err: OutputStream
 ) -> None:
     async with open_cluster_config(source) as config, AsyncExitStack() as other_program:
-        _monitor, path = await other_program.enter_async_context(
-            journaled_monitor(config, tmp_path / "journals", time.time_ns, RetentionLimits, RefusedPasswords())
-        )
+        journaling = Journaling(config, tmp_path / "journals", time.time_ns, RetentionLimits, RefusedPasswords())
+        path = (await other_program.enter_async_context(journaling.open_monitor())).recording_path
         async with in_background(watch_cluster(source, out=out, err=err), "overview"):
             await until(lambda: "Leader" in out.getvalue())
             assert "recording the history" not in err.getvalue()

@@ -4,6 +4,8 @@ import json
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.cluster.reducer import apply_observation
@@ -45,6 +47,14 @@ def status(second: float, *, term: int = 5, leader: str = "node1", commit: int =
         "peers": ["node2", "node3"],
     }
     return frame(second, {"type": "status", "timestamp": "2024-01-15T10:30:00Z", "data": data})
+
+
+def marked_simulated(observations: Iterable[Observation]) -> list[Observation]:
+    """Return the observations as a simulator would have sent them."""
+    return [
+        replace(seen, text=json.dumps(json.loads(seen.text) | {"simulated": True})) if seen.kind is Kind.FRAME else seen
+        for seen in observations
+    ]
 
 
 def scenario(seconds: int, *, elections: Sequence[int] = ()) -> list[Observation]:

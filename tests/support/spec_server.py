@@ -57,6 +57,9 @@ class SpecServer:
         login: The accepted username and password.
         has_login: Whether authentication is enabled.
         is_running: Whether new WebSockets are accepted. Cleared by `stop`.
+        is_accepting: An event for which new WebSockets wait.
+        is_simulated: Whether messages have the mark of our simulator, which the protocol docs do not have.
+        socket_headers: Extra headers for the response to a WebSocket upgrade.
     """
 
     def __init__(self) -> None:
@@ -69,12 +72,20 @@ class SpecServer:
         self.login = {"username": USERNAME, "password": PASSWORD}
         self.has_login = True
         self.is_running = True
+        self.is_accepting = asyncio.Event()
+        self.is_accepting.set()
+        self.is_simulated = False
+        self.socket_headers: dict[str, str] = {}
+
+    def _message(self, message_type: str, **fields: object) -> str:
+        mark = {"simulated": True} if self.is_simulated else {}
+        return json.dumps({"type": message_type, "timestamp": TIMESTAMP, **fields, **mark})
 
     async def push(self, message_type: str, data: object) -> None:
         """Send a message to all open sockets, unless the latest subscription excludes its type."""
         topics = self.subscriptions[-1][1] if self.subscriptions else {}
         if topics.get(message_type, topics.get(f"{message_type}s", True)):
-            await self.send(message_text(message_type, data))
+            await self.send(self._message(message_type, data=data))
 
     async def send(self, frame: str) -> None:
         """Send a text frame to all open sockets."""
@@ -105,20 +116,22 @@ class SpecServer:
     async def stream(self, request: web.Request) -> web.WebSocketResponse:
         """Handle `GET /ws/cluster`."""
         token = request.query.get("token") or request.headers.get("Authorization", "").removeprefix("Bearer ")
+        await self.is_accepting.wait()
         if not self.is_running:
             raise web.HTTPServiceUnavailable
         if self.has_login and token not in self.tokens:
             raise web.HTTPUnauthorized
         protocols = request.headers.get("Sec-WebSocket-Protocol", "").split(",")
         socket = web.WebSocketResponse(protocols=protocols[:1])  # like the Node.js `ws` library
+        socket.headers.update(self.socket_headers)
         await socket.prepare(request)
         self.sockets[token] = socket
         try:
-            await socket.send_json({"type": "status", "timestamp": TIMESTAMP, "data": self.status})
+            await socket.send_str(self._message("status", data=self.status))
             async for frame in socket:
                 message = frame.json()
                 if message["type"] == "ping":
-                    await socket.send_json({"type": "pong", "timestamp": TIMESTAMP})
+                    await socket.send_str(self._message("pong"))
                 elif message["type"] == "subscribe":
                     self.subscriptions.append((token, message["data"]))
         finally:

@@ -94,7 +94,7 @@ def first_lines(source: EventSource, request: ExportRequest, limit: int) -> list
 
 
 def read_header(source: EventSource, request: ExportRequest) -> str:
-    """Return the header of a CSV or Markdown export, or "" for other formats. Call this in a worker thread.
+    """Return the header of an export, or "" for JSON formats. Call this in a worker thread.
 
     Raises:
         ExportError: The source cannot be read, or a regular expression is invalid or too slow.

@@ -15,10 +15,11 @@ from helios_desktop.core.export.event_json import json_line, row_record
 from helios_desktop.core.export.event_source import SourceReader
 from helios_desktop.core.export.markdown import markdown_header, markdown_lines
 from helios_desktop.core.export.metadata import ExportMetadata
+from helios_desktop.core.export.summary import SIMULATED_NOTICE
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.text.formatting import moment, repeated_offset
-from helios_desktop.core.timeline.row import Row
+from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.json_codec import DECODE_ERRORS
 from helios_protocol.timestamps import NS, format_timestamp
 
@@ -101,6 +102,19 @@ def _per_row(line: Callable[[Row, Event | None, tzinfo | None], str]) -> Writer:
     return lambda reader, zone: (line(row, event, zone) for row, event in reader.rows())
 
 
+def _notice_line(line: Callable[[Row, Event | None, tzinfo | None], str], columns: str = "") -> Header:
+    """Return the header function of a format without metadata, which marks simulated data with an extra first row."""
+
+    def header(_reader: SourceReader, meta: ExportMetadata, zone: tzinfo | None) -> str:
+        if not meta.summary.is_simulated:
+            return columns
+        since_ns = meta.summary.span[0]
+        row = Row(key="simulated", at_ns=since_ns, kind=RowKind.OTHER, type="simulated", subject=SIMULATED_NOTICE)
+        return columns + line(row, None, zone)
+
+    return header
+
+
 def _json_lines(reader: SourceReader, _zone: tzinfo | None) -> Iterator[str]:
     return (json_line(row_record(row, event)) for row, event in reader.rows())
 
@@ -117,7 +131,7 @@ class Format(StrEnum):
         suffix: File extension, including the dot.
         description: Short user-facing description.
         lines: Yields the lines below the header, given an open source and a time zone.
-        header: Returns the header ("" for non-tabular formats), given the source, its metadata and a time zone.
+        header: Returns the header ("" for JSON formats), given the source, its metadata and a time zone.
     """
 
     label: str
@@ -145,7 +159,7 @@ class Format(StrEnum):
         self.header = header
         return self
 
-    CSV = "csv", "CSV", ".csv", "a table for spreadsheets", _per_row(csv_line), lambda *_inputs: csv_header()
+    CSV = "csv", "CSV", ".csv", "a table for spreadsheets", _per_row(csv_line), _notice_line(csv_line, csv_header())
     MARKDOWN = (
         "md",
         "Markdown",
@@ -156,7 +170,7 @@ class Format(StrEnum):
     )
     EVENTS = "events", "JSON Lines", ".jsonl", "one JSON object per row, with all details", _json_lines
     JSON = "json", "JSON", ".json", "like JSON Lines, but as a single array", _json_lines
-    LOG = "log", "Log", ".log", "plain lines, as the Go client logs them", _per_row(log_line)
+    LOG = "log", "Log", ".log", "plain lines, as the Go client logs them", _per_row(log_line), _notice_line(log_line)
     FRAMES = (
         "frames",
         "Raw messages",

@@ -39,6 +39,10 @@ PLACES: Final = "places"
 
 The `OWNER` entry identifies the saved cluster. The `PLACES` entry lists the servers' addresses, one per line.
 """
+KIND: Final = "kind"
+"""`meta` key with the `JournalKind` (see `journal_kind.py`). Missing until a server has sent a message."""
+WRITER: Final = "writer"
+"""`meta` key that describes the process that is recording. Not present in recordings."""
 CLOCK_DIFFERS: Final = "clock_differs"
 """`meta` key that flags a large clock offset.
 

@@ -24,6 +24,7 @@ from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.paths import DEMO, SUFFIX, is_set_aside, journal_path
 from helios_desktop.core.journal.retention import delete_before
 from helios_desktop.core.journal.schema import CLOCK_DIFFERS, OWNER, PLACES
+from helios_desktop.core.monitor.journal_kind import JournalKind, read_kind
 from helios_desktop.core.recordings.seek import run_ends
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
@@ -141,7 +142,7 @@ def find_journal(histories: Iterable[JournalInfo], key: ClusterKey) -> JournalIn
     return min(matching, key=lambda history: bool(key.owner) and not history.key.owner, default=None)
 
 
-def choose_journal(key: ClusterKey, default: Path) -> JournalInfo:
+def choose_journal(key: ClusterKey, default: Path, kind: JournalKind | None = None) -> JournalInfo:
     """Return the summary of a cluster's existing journal, or an empty summary with the path for a new journal.
 
     This reads journals but creates no files.
@@ -150,9 +151,13 @@ def choose_journal(key: ClusterKey, default: Path) -> JournalInfo:
         key: The cluster's identity.
         default: The preferred path for a new journal. If the path is taken, a number is added to the file name.
             Existing journals are looked up in the same folder.
+        kind: The required kind of journal, or None for the newest of any kind.
     """
     histories = list_journals(default.parent)
-    if (own_history := find_journal(histories, key)) is not None:
+    candidates = [history for history in histories if history.key.matches(key)]
+    if kind is not None:
+        candidates = [history for history in candidates if read_kind(history.path) in (kind, None)]
+    if (own_history := find_journal(candidates, key)) is not None:
         return own_history
 
     # If a file's metadata is unreadable, match it by name. The writer will rename it and notify the user.

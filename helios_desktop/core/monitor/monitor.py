@@ -17,7 +17,7 @@ import dataclasses
 import random
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from pathlib import Path
-from typing import Final
+from typing import Final, Protocol
 
 from helios_desktop.core.cluster.history.event_log import DEFAULT_CAPACITY, EventLog
 from helios_desktop.core.cluster.history.series_store import SeriesStore
@@ -69,6 +69,20 @@ def _make_event_log(appender: JournalAppender | None) -> EventLog:
     return EventLog(DEFAULT_CAPACITY, first_event)
 
 
+class Gate(Protocol):
+    """Filter for the data that does not belong in a monitor's journal. See `KindGate`."""
+
+    @property
+    def is_simulated(self) -> bool:
+        """Whether the journal is reserved for simulated data."""
+
+    def admits(self, observation: Observation) -> bool:
+        """Return whether the observation may be applied."""
+
+    def admits_relayed(self, state: ClusterState) -> bool:
+        """Return whether a recorder's checkpoint may be applied."""
+
+
 class Monitor:
     """Live monitor for a single cluster, with optional recording to a journal.
 
@@ -94,6 +108,8 @@ class Monitor:
         sessions: The connections to the servers.
         journal: The writer of the open journal, or None.
         feed: The active source of observations. It can change while the monitor is running.
+        gate: The filter for incoming data, or None to apply everything.
+        locked_journal: The cluster's journal if another process is recording to it, otherwise None.
     """
 
     def __init__(
@@ -111,6 +127,8 @@ class Monitor:
     ) -> None:
         """Initialize the monitor without connecting."""
         self.identity_warning: Event | None = None
+        self.gate: Gate | None = None
+        self.locked_journal: Path | None = None
         self._last_seen = last_seen
         self.config = config
         self.poll_rate = PollRate(rank=rng.random())
@@ -396,6 +414,8 @@ class Monitor:
 
         An exception from recording or from a listener is passed to `fail`.
         """
+        if self.gate is not None:
+            observations = tuple(filter(self.gate.admits, observations))
         if not observations:
             return
 
@@ -430,6 +450,8 @@ class Monitor:
 
     def continue_from(self, state: ClusterState, series: SeriesStore) -> None:
         """Replace the state and series with a relaying gateway's checkpoint, and start a new recording run."""
+        if self.gate is not None and not self.gate.admits_relayed(state):
+            return
         history_since_ns = state.now_ns - self._history_ns if self._history_ns else None
         self.replace_projection(state, series, self.state.now_ns, history_since_ns)
         self._projection.is_restored = True

@@ -8,9 +8,10 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Fault, Incident, Outage, leading_outage
+from helios_desktop.core.model.observation import is_marked_simulated
 from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.timeline.data_gaps import DataGap, find_gaps
-from helios_desktop.core.timeline.row import Row
+from helios_desktop.core.timeline.row import Query, Row
 from helios_desktop.core.timeline.timeline import Timeline
 from helios_protocol.timestamps import NS, EpochNs
 
@@ -68,6 +69,7 @@ class RangeSummary:
         latency_spikes: The number of latency spikes that no fault explains.
         states: The last state of each session in the range, oldest first.
         is_analyzed: False if the file has only raw observations, so that its incidents are unknown.
+        is_simulated: Whether any of the data in the range came from a simulator.
     """
 
     span: RangeNs = (0, 0)
@@ -76,6 +78,7 @@ class RangeSummary:
     latency_spikes: int = 0
     states: Sequence[ClusterState] = ()
     is_analyzed: bool = True
+    is_simulated: bool = False
 
     @property
     def worst(self) -> RankedIncident | None:
@@ -115,6 +118,17 @@ def summarize_range(timeline: Timeline, states: Sequence[ClusterState], span: Ra
         latency_spikes=sum(row.type == "latency_rise" and row.overlaps(within) for row in periods),
         states=states,
         is_analyzed=not timeline.lacks_events(),
+        is_simulated=_has_simulated_data(timeline, states, span),
+    )
+
+
+def _has_simulated_data(timeline: Timeline, states: Sequence[ClusterState], span: RangeNs) -> bool:
+    """Return whether a simulator was there at the end of a session, in its middle, or at its start."""
+    arrivals = EventFilter(types=frozenset({"simulation_began"}), since_ns=span[0], until_ns=span[1])
+    return (
+        any(observer.is_simulated for state in states for observer in state.observers.values())
+        or bool(timeline.oldest(Query(filter=arrivals), 1))
+        or any(map(is_marked_simulated, timeline.first_messages(span)))
     )
 
 

@@ -15,6 +15,7 @@ from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.journal.paths import SUFFIX
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.monitor.journal_kind import JournalKind, read_kind
 from helios_desktop.core.monitor.journal_lookup import list_journals
 from helios_desktop.core.recordings.seek import state_at
 from helios_desktop.core.system.files import size_of
@@ -49,6 +50,7 @@ class LastKnownState(Struct, frozen=True):
         opened_ns: Time at which the cluster was last opened.
         first_ns: Time of the oldest data.
         size_bytes: The journal size.
+        is_simulated: Whether the state came from a simulator.
     """
 
     level: Health
@@ -57,6 +59,7 @@ class LastKnownState(Struct, frozen=True):
     opened_ns: EpochNs
     first_ns: EpochNs
     size_bytes: int
+    is_simulated: bool = False
 
 
 class RecentRecording(Struct, frozen=True):
@@ -70,6 +73,7 @@ class RecentRecording(Struct, frozen=True):
         last_ns: Time of the newest data, or None until the file has been read.
         size_bytes: The file size, or 0 until the file has been read.
         error: The error message for an unreadable journal, otherwise "".
+        is_simulated: Whether the file has only simulated data.
     """
 
     path: Path
@@ -79,6 +83,7 @@ class RecentRecording(Struct, frozen=True):
     last_ns: EpochNs | None = None
     size_bytes: int = 0
     error: str = ""
+    is_simulated: bool = False
 
 
 def read_last_state(journal: Path) -> LastKnownState | None:
@@ -107,6 +112,7 @@ def read_last_state(journal: Path) -> LastKnownState | None:
                 opened_ns=runs[-1].started_ns,
                 first_ns=span[0],
                 size_bytes=size_of(journal),
+                is_simulated=state.is_simulated,
             )
     except RecordingError:
         return None
@@ -126,6 +132,7 @@ def read_histories(folder: Path) -> list[RecentRecording]:
             last_ns=history.last_ns,
             size_bytes=size_of(history.path),
             error=history.error,
+            is_simulated=read_kind(history.path) is JournalKind.SIMULATED,
         )
         for history in list_journals(folder)
         if history.last_ns
@@ -168,6 +175,7 @@ def read_recording(recent: RecentRecording) -> RecentRecording | None:
         first_ns=manifest.first_ns,
         last_ns=manifest.last_ns,
         size_bytes=size_of(recent.path),
+        is_simulated=read_kind(recent.path) is JournalKind.SIMULATED,
     )
 
 
@@ -247,7 +255,8 @@ class SavedClusterRow(RowButton):
         else:
             self._symbol = _SYMBOLS.get(last_state.level, "warning")
             headline = "Was healthy" if last_state.level is Health.HEALTHY else last_state.headline
-            self._state_lines = headline, f"{age_text(now_ns - last_state.seen_ns)} ago"
+            age = f"{age_text(now_ns - last_state.seen_ns)} ago"
+            self._state_lines = headline, f"simulated, {age}" if last_state.is_simulated else age
             length = age_text(last_state.seen_ns - last_state.first_ns)
             opened = f"Opened {day_text(last_state.opened_ns, now_ns, self._view.times)}"
             self._history_lines = opened, f"{length} of history, {size_text(last_state.size_bytes)}"
@@ -320,10 +329,10 @@ class RecordingRow(RowButton):
         if recording.path.suffix == SUFFIX:
             # A journal's file name is meaningless to the user.
             self._name = recording.cluster
-            origin = "History"
+            origin = "Simulated history" if recording.is_simulated else "History"
         else:
             self._name = recording.path.name
-            origin = recording.cluster
+            origin = f"{recording.cluster} (simulated)" if recording.is_simulated else recording.cluster
         period = _period(recording, view.times)
         self._about = _short_error(recording) or ", ".join(filter(None, (origin, period)))
         self.setAccessibleName(f"{self._name}, {self._about}")

@@ -94,6 +94,7 @@ def test_json_lines_begin_with_the_metadata(tmp_path: Path, many_events: list[Ev
         "by_type": {"error": 250},
         "older_events_dropped": 3,
         "complete": True,
+        "simulated": False,
         "gaps": [],
         "not_recorded": [],
         "notes": [],

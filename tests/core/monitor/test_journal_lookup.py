@@ -337,7 +337,7 @@ async def test_command_mentions_only_relevant_older_history(journals: Path, caps
     assert history_of("localhost:1", UTC) == latest
     reading, skipped_line = capsys.readouterr().err.splitlines()
     assert "reading the history of localhost:1, recorded until 2027-01-15" in reading
-    assert "not read: another history until 2027-01-14" in skipped_line
+    assert "not read: a real history until 2027-01-14" in skipped_line
     assert skipped_line.endswith(str(older))
 
 

@@ -1,19 +1,23 @@
 """The application's window host: cluster selection, theme and shutdown."""
 
 import asyncio
+import os
 import re
 from pathlib import Path
 from typing import Any
 from unittest.mock import AsyncMock, Mock
 
 import pytest
+from aiohttp import web
+from aiohttp.typedefs import Handler
 from PySide6.QtCore import QSettings
-from PySide6.QtWidgets import QApplication
+from PySide6.QtWidgets import QApplication, QLabel, QMessageBox
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.credential_store import CredentialStore
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.config.secrets import WAITING
+from helios_desktop.core.monitor.journaling import watch
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.recordings.replay import Replay
@@ -24,11 +28,15 @@ from helios_desktop.qt.app.application import Application
 from helios_desktop.qt.connect.config_builder import make_config
 from helios_desktop.qt.start_page.rows import recent_recordings
 from helios_desktop.qt.style.theme import LIGHT
+from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_protocol.endpoints import CLUSTERS_PATH, RECORDER_HEADER
+from helios_system.tasks import in_background
 from tests.support.qt.steps import wait_for_selection
-from tests.support.qt.user import choose_action, choose_in, click, press
+from tests.support.qt.user import answer, choose_action, choose_in, click, press, wait_for_child
 from tests.support.recorder import running_recorder
+from tests.support.spec_server import PASSWORD, USERNAME, spec_server
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
@@ -207,7 +215,9 @@ async def test_one_login_opens_recorder_clusters(
 
         menu = banner.open_clusters.menu()
         menu.popup(banner.pos())
-        choose_in(menu, "All")
+        choose_in(menu, "All (2)")
+        if is_saved:
+            names = ["orders", "orders/billing", "orders/search"]
         await until(
             lambda: [each.shown_config.name for each in app.opened if each.monitor and each.monitor.is_relayed] == names
         )
@@ -215,3 +225,64 @@ async def test_one_login_opens_recorder_clusters(
         assert [await store.load(each) for each in app.saved_clusters.list()] == ([login] * 3 if is_saved else [])
         window.view.navigator.show(app.opened[0])
         await until(banner.isHidden)
+
+
+async def test_huge_list_of_clusters_is_bounded_and_redacted(app: Application, window: MainWindow) -> None:
+    body = {"clusters": [{"name": name} for name in ("first", f"echo {PASSWORD}", *map(str, range(500_000)))]}
+
+    @web.middleware
+    async def recorder(request: web.Request, handler: Handler) -> web.StreamResponse:
+        return web.json_response(body) if request.path == CLUSTERS_PATH else await handler(request)
+
+    banner = window.panels.banner
+    async with spec_server(recorder) as server:
+        server.socket_headers[RECORDER_HEADER] = "first"
+        await app.connect(ClusterConfig("lab", (parse_address(server.url),), Credentials(USERNAME, PASSWORD)))
+        await until(lambda: "other clusters: echo …, 0, 1" in banner.text)
+
+        menu = banner.open_clusters.menu()
+        menu.popup(banner.pos())
+        choose_in(menu, "All (199 listed of 500,001)")
+        assert "Open 199 clusters?" in (await wait_for_child(window, QMessageBox)).text()
+        answer(window, "Cancel")
+        await until(lambda: not window.findChildren(QMessageBox))
+
+        assert len(app.opened) == 1
+
+
+async def test_locked_history_can_be_opened(app: Application, window: MainWindow) -> None:
+    banner = window.panels.banner
+    others: list[Monitor] = []
+    async with spec_server() as server:
+        config = ClusterConfig("a", (parse_address(server.url),), Credentials(USERNAME, PASSWORD))
+        async with in_background(watch(config, app.journals, app.now_ns, others.append, print), "other process"):
+            await until(lambda: others and others[0].state.members)
+            await others[0].flush_recording()
+
+            await app.connect(config)
+            await until(lambda: f"PID {os.getpid()}" in banner.text)
+            assert "history is not shown" in banner.text
+
+            press(window, "Ctrl+E")
+            dialog = await wait_for_child(window, ExportDialog)
+            assert any("Earlier rows are missing" in label.text() for label in dialog.findChildren(QLabel))
+            dialog.reject()
+
+            click(banner.open_history)
+            await until(lambda: window.view.replay is not None and window.view.replay.state.members)
+
+
+async def test_start_page_marks_a_simulated_history(app: Application, window: MainWindow) -> None:
+    async with spec_server() as server:
+        for is_simulated in (True, False):
+            server.is_simulated = is_simulated
+            await app.connect(ClusterConfig("a", (parse_address(server.url),), Credentials(USERNAME, PASSWORD)))
+            await until(lambda: window.view.latest.members)
+            await app.close(app.opened[0])
+
+    def origins() -> list[str]:
+        return [row.accessibleName().split(", ")[1] for row in window.start_page.recordings]
+
+    window.start_page.hide()
+    window.start_page.show()  # the journal may have been closed after the page had read it
+    await until(lambda: origins() == ["History", "Simulated history"])
