@@ -8,6 +8,7 @@ from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.writer_thread import RecordingStatus
+from helios_desktop.core.sources.net.address import short_name
 from helios_protocol.timestamps import EpochNs
 
 
@@ -52,3 +53,12 @@ class ClusterSource(Protocol):
 def environment_of(cluster: ClusterSource) -> str:
     """Return the environment label: "DEMO" for simulated data, otherwise the configured label (possibly empty)."""
     return "DEMO" if cluster.state.is_simulated else cluster.config.environment
+
+
+def settings_key_of(cluster: ClusterSource) -> str:
+    """Return the key under which to store a cluster's view settings. Unlike the name, a server cannot choose it."""
+    config = cluster.config
+    if config.follows_members:
+        return config.saved_id or config.name  # the demo's port differs on each launch
+    key = config.saved_id or short_name(config.addresses)
+    return f"{key} (simulated)" if cluster.state.is_simulated else key

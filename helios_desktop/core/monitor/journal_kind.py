@@ -54,7 +54,8 @@ def read_kind(path: Path) -> JournalKind | None:
 
 
 def _kind_of_state(state: ClusterState) -> JournalKind:
-    return JournalKind.SIMULATED if state.is_simulated and not state.mixes_simulation else JournalKind.REAL
+    marks = {observer.is_simulated for observer in state.observers.values() if observer.traffic.messages}
+    return JournalKind.SIMULATED if marks == {True} and not state.mixes_simulation else JournalKind.REAL
 
 
 def kind_of_servers(server_kinds: Mapping[str, JournalKind]) -> JournalKind | None:
@@ -95,9 +96,13 @@ class KindGate:
 
     def admits(self, observation: Observation) -> bool:
         """Return whether the observation may be applied and recorded."""
-        is_checked = self._checked_epochs.get(observation.observer) == observation.epoch
-        if is_checked or self._is_closed or self._monitor.is_relayed:
-            return not self._is_closed
+        if self._is_closed:
+            return False
+        if self._monitor.is_relayed:
+            has_become_real = self.is_simulated and is_marked_simulated(observation) is False
+            return not has_become_real or self._admits_server(observation.observer, JournalKind.REAL)
+        if self._checked_epochs.get(observation.observer) == observation.epoch:
+            return True
 
         kind = self._kind_of(observation)
         if kind is None:
@@ -131,11 +136,17 @@ class KindGate:
         # A simulator's other nodes are reached through the first address.
         self._server_kinds[name if name in names else config.address.name] = kind
 
+        # A list with a real gateway is not split, even if that gateway responds last or is down.
+        silent_names = names - self._server_kinds.keys()
+        if kind_of_servers(self._server_kinds) is JournalKind.SIMULATED and not self.is_simulated:
+            if any(map(self._may_respond, silent_names)):
+                return False
+            if self._kind is JournalKind.REAL:
+                self._server_kinds.update(dict.fromkeys(silent_names, JournalKind.REAL))
+
         wanted_kind = kind_of_servers(self._server_kinds)
         if wanted_kind is self._kind:
             return True
-        if kind is JournalKind.SIMULATED and any(map(self._may_respond, names - self._server_kinds.keys())):
-            return False  # a list with a real gateway is not split, whichever address responds first
         if self._kind is None and wanted_kind is not None:
             self._kind = wanted_kind
             self._appender.update_metadata({KIND: wanted_kind.value})

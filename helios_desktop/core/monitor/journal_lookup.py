@@ -154,16 +154,18 @@ def choose_journal(key: ClusterKey, default: Path, kind: JournalKind | None = No
         kind: The required kind of journal, or None for the newest of any kind.
     """
     histories = list_journals(default.parent)
-    candidates = [history for history in histories if history.key.matches(key)]
-    if kind is not None:
-        candidates = [history for history in candidates if read_kind(history.path) in (kind, None)]
+    matching = [history for history in histories if history.key.matches(key)]
+    candidates = [history for history in matching if kind is None or read_kind(history.path) in (kind, None)]
     if (own_history := find_journal(candidates, key)) is not None:
         return own_history
 
     # If a file's metadata is unreadable, match it by name. The writer will rename it and notify the user.
     taken_paths = {history.path for history in histories if any(history.key) or not history.error}
     paths = chain([default], (default.with_stem(f"{default.stem}_{number}") for number in count(2)))
-    return JournalInfo(next(path for path in paths if path not in taken_paths), key, {})
+    path = next(path for path in paths if path not in taken_paths)
+    # Both kinds of journal belong to the same saved cluster.
+    sibling = find_journal(matching, key)
+    return JournalInfo(path, key, {}) if sibling is None else JournalInfo(path, sibling.key, sibling.about)
 
 
 def read_last_seen(path: Path) -> LastSeen | None:

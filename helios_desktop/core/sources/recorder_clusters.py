@@ -16,7 +16,7 @@ _MAX_LISTED: Final = 50
 class RecorderClusters:
     """A recorder's address and the names of its clusters. The bare address serves the first one.
 
-    `omitted` counts the clusters beyond `MAX_NAMES`.
+    `omitted` counts the clusters beyond `MAX_NAMES`, and those whose name contains a secret.
     """
 
     root: Address
@@ -32,7 +32,7 @@ class RecorderClusters:
         """The clusters' addresses on one line."""
         text = ", ".join(str(self.address_of(name)) for name in self.names[:_MAX_LISTED])
         omitted = len(self.names[_MAX_LISTED:]) + self.omitted
-        return f"{text} and {omitted} more" if omitted else text
+        return f"{text} and {omitted} more".removeprefix(" and ") if omitted else text
 
     @property
     def notice(self) -> str:

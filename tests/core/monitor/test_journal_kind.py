@@ -5,19 +5,26 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
+from aiohttp import web
+from aiohttp.typedefs import Handler
 
 from helios_desktop.core.alerts.conditions import find_conditions
+from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.model.observation import is_marked_simulated
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.journal_kind import JournalKind, read_kind
-from helios_desktop.core.monitor.journaling import journal_of, watch
+from helios_desktop.core.monitor.journal_lookup import find_journal, key_of, list_journals
+from helios_desktop.core.monitor.journaling import Journaling, journal_of, watch
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.recordings.projection_writer import checkpoint_of
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
+from helios_protocol.endpoints import SOCKET_PATH
 from helios_system.tasks import in_background
-from tests.support.journals import marked_simulated, scenario, write_journal
+from tests.support.journals import START_NS, marked_simulated, scenario, status, write_journal
 from tests.support.recorder import running_recorder
 from tests.support.spec_server import PASSWORD, USERNAME, SpecServer, spec_server
 from tests.support.waiting import until
@@ -98,6 +105,62 @@ async def test_mixed_address_list_is_not_split(tmp_path: Path) -> None:
             await until(lambda: sum(bool(each.traffic.messages) for each in monitors[-1].state.observers.values()) == 2)
 
     assert marks_by_kind(tmp_path) == {JournalKind.REAL: {False, True}}
+
+
+@pytest.mark.slow
+async def test_mixed_list_keeps_its_journal_while_the_real_gateway_is_down(tmp_path: Path) -> None:
+    async with spec_server() as simulator, spec_server() as real:
+        simulator.is_simulated = True
+        config = config_of(real.url, simulator.url)
+        async with watching(config, tmp_path) as monitors:
+            await until_shown(monitors, is_simulated=False)
+        await real.stop()
+        async with watching(config, tmp_path) as monitors:
+            await until_shown(monitors, is_simulated=True)
+
+    assert marks_by_kind(tmp_path).keys() == {JournalKind.REAL}
+
+
+@pytest.mark.slow
+async def test_alternating_address_stops_switching(tmp_path: Path) -> None:
+    @web.middleware
+    async def alternate(request: web.Request, handler: Handler) -> web.StreamResponse:
+        if request.path == SOCKET_PATH:
+            server.is_simulated = not server.is_simulated
+        return await handler(request)
+
+    async with spec_server(alternate) as server:
+        async with watching(config_of(server.url), tmp_path) as monitors:
+            await until_shown(monitors, is_simulated=True)
+        async with watching(config_of(server.url), tmp_path) as monitors:
+            await until(lambda: monitors[-1].state.members)
+
+    assert len(monitors) < 10
+
+
+@pytest.mark.slow
+async def test_saved_cluster_owns_both_journals(tmp_path: Path) -> None:
+    async with spec_server() as server:
+        for is_simulated, saved_id in ((True, "prod"), (False, "")):
+            server.is_simulated = is_simulated
+            async with watching(config_of(server.url, saved_id=saved_id), tmp_path) as monitors:
+                await until_shown(monitors, is_simulated=is_simulated)
+
+    newest = find_journal(list_journals(tmp_path), key_of(config_of(server.url, saved_id="prod")))
+    assert newest is not None
+    assert read_kind(newest.path) is JournalKind.REAL
+
+
+async def test_real_message_through_a_recorder_ends_the_simulated_history(tmp_path: Path) -> None:
+    projection = blank_projection(START_NS)
+    projection.apply(marked_simulated([status(1)])[0])
+    journaling = Journaling(config_of("gw:8080"), tmp_path, make_clock(), RetentionLimits, RefusedPasswords())
+
+    async with journaling.open_monitor() as monitor:
+        monitor.feed.on_relayed(checkpoint_of(projection, {}))
+        monitor.feed.on_relayed([*marked_simulated([status(2)]), status(3)])
+
+    assert marks_by_kind(tmp_path) == {JournalKind.SIMULATED: {True}}
 
 
 @pytest.mark.slow

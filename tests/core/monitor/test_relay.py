@@ -1,6 +1,7 @@
 """Validation of observations relayed by a gateway."""
 
 import random
+from dataclasses import replace
 from pathlib import Path
 
 import msgspec
@@ -14,6 +15,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.observation import Observation, tick
+from helios_desktop.core.monitor.cluster_source import settings_key_of
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.relay import NamedCheckpoint
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
@@ -50,4 +52,5 @@ def test_recorders_name_is_redacted_and_is_no_key() -> None:
     named = checkpoint.applied_to(config)
 
     assert (named.name, named.environment) == ("prod …", "…")
-    assert named.settings_key == config.settings_key
+    assert replace(checkpoint, name="hunter").applied_to(config).name == "hunter"
+    assert len({settings_key_of(Monitor(each, now_ns=lambda: START_NS)) for each in (named, config)}) == 1

@@ -238,12 +238,12 @@ async def test_huge_list_of_clusters_is_bounded_and_redacted(app: Application, w
     async with spec_server(recorder) as server:
         server.socket_headers[RECORDER_HEADER] = "first"
         await app.connect(ClusterConfig("lab", (parse_address(server.url),), Credentials(USERNAME, PASSWORD)))
-        await until(lambda: "other clusters: echo …, 0, 1" in banner.text)
+        await until(lambda: "other clusters: 0, 1" in banner.text)
 
         menu = banner.open_clusters.menu()
         menu.popup(banner.pos())
-        choose_in(menu, "All (199 listed of 500,001)")
-        assert "Open 199 clusters?" in (await wait_for_child(window, QMessageBox)).text()
+        choose_in(menu, "All (198 listed of 500,001)")
+        assert "Open 198 clusters?" in (await wait_for_child(window, QMessageBox)).text()
         answer(window, "Cancel")
         await until(lambda: not window.findChildren(QMessageBox))
 

@@ -105,8 +105,8 @@ class Redactor:
         return detail_of(self._hide(text[:_MAX_SEARCHED_CHARACTERS] + " …").removesuffix(" …"))
 
     def name(self, text: str) -> str:
-        """Redact secrets of any length from a cluster name or label."""
-        return self._hide(text)
+        """Redact secrets of any length from a cluster name or label. A name may start like a secret by chance."""
+        return self._hide(text) if any(secret in text for secret in self._all) else text
 
     def error(self, text: str, exempt: Collection[str | None] = ()) -> str:
         """Redact secrets from an error message or an unrecognized message.
