@@ -3,9 +3,9 @@
 from typing import Any
 
 from helios_desktop.core.cluster.history.series import Series, SeriesKey, Stat
-from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.observation import Cause, Observation, Phase
 from tests.support.reducer_driver import NS, ReducerDriver
-from tests.support.spec_server import EXAMPLES
+from tests.support.spec_server import EXAMPLES, latency_example
 
 GATEWAY = "gateway:8080"
 
@@ -32,6 +32,21 @@ class SpecDriver(ReducerDriver):
         series = self.series.get(SeriesKey("rpc_range", rpc, stat))
         assert series is not None
         return series
+
+
+def spike_story() -> list[Observation]:
+    """Return what one gateway sends during a latency spike of 10 s, a later election and a later membership change."""
+    driver = SpecDriver()
+    for step in range(26):
+        if step == 9:
+            driver.frame(GATEWAY, "state_change", {"old_state": "Leader", "new_state": "Follower", "term": 6})
+            driver.data |= {"state": "Follower", "leader": "node2", "term": 6}
+        if step == 18:
+            driver.frame(GATEWAY, "peer_change", EXAMPLES["peer_change"])
+            driver.data |= {"peers": ["node2", "node3", "node4"]}
+        driver.frame(GATEWAY, "latency", latency_example(80 if step in (5, 6) else 2.5))
+        driver.run(5)
+    return driver.observations
 
 
 def reconnect(driver: SpecDriver, gap_s: int = 30) -> None:

@@ -41,6 +41,12 @@ EXAMPLES: Final[dict[str, dict[str, Any]]] = {
 """The `data` of each example message in the protocol docs, by message type."""
 
 
+def latency_example(average_ms: float) -> dict[str, Any]:
+    """Return the `data` of a latency message with this average."""
+    stats = {"count": 1000, "avg_value_ms": average_ms, "min_value_ms": 1.0, "max_value_ms": 4 * average_ms}
+    return {"aggregated": {"append_entries": stats}}
+
+
 def message_text(message_type: str, data: object, indent: int | None = None) -> str:
     """Return a message as JSON."""
     return json.dumps({"type": message_type, "timestamp": TIMESTAMP, "data": data}, indent=indent)

@@ -48,7 +48,7 @@ def fault_bars(periods: Iterable[Row]) -> list[FaultBar]:
 
 def latency_spike_bars(periods: Iterable[Row]) -> list[FaultBar]:
     """Return one bar per latency spike. Unlike fault bars, these are drawn on graphs without a label."""
-    return [_bar(row, "", is_critical=False) for row in periods if row.type == "latency_rise"]
+    return [_bar(row, "", is_critical=False) for row in periods if row.spike]
 
 
 def _bar(row: Row, word: str, *, is_critical: bool) -> FaultBar:
@@ -63,9 +63,9 @@ def _bar(row: Row, word: str, *, is_critical: bool) -> FaultBar:
 
 
 def fault_at(periods: Iterable[Row], at_ns: EpochNs) -> Row | None:
-    """Return the most recently started fault or outage row whose bar covers `at_ns`, if any."""
-    covering = (row for row in periods if row.covers(at_ns) and has_bar(row))
-    return max(covering, key=attrgetter("at_ns"), default=None)
+    """Return the most recently started fault or outage row whose bar covers `at_ns`, or else a latency spike."""
+    covering = (row for row in periods if row.covers(at_ns) and (row.spike or has_bar(row)))
+    return max(covering, key=lambda row: (row.spike is None, row.at_ns), default=None)
 
 
 def unusual_spans(periods: Iterable[Row]) -> list[RangeS]:
@@ -73,7 +73,7 @@ def unusual_spans(periods: Iterable[Row]) -> list[RangeS]:
 
     These ranges are excluded when computing a metric's baseline, the typical value shown as *Usually*.
     """
-    rows = (row for row in periods if row.type == "latency_rise" or has_bar(row))
+    rows = (row for row in periods if row.spike or has_bar(row))
     return sorted((row.at_ns / NS, math.inf if row.is_lasting else row.until_ns / NS) for row in rows)
 
 

@@ -3,6 +3,7 @@
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass
+from operator import attrgetter
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_filter import EventFilter
@@ -66,7 +67,7 @@ class RangeSummary:
         span: The start and exclusive end of the range.
         incidents: The incidents that overlap the range, each in full, worst first.
         gaps: The periods with missing data, oldest first.
-        latency_spikes: The number of latency spikes that no fault explains.
+        spikes: The rows of the latency spikes that no fault explains, highest first.
         states: The last state of each session in the range, oldest first.
         is_analyzed: False if the file has only raw observations, so that its incidents are unknown.
         is_simulated: Whether any of the data in the range came from a simulator.
@@ -75,7 +76,7 @@ class RangeSummary:
     span: RangeNs = (0, 0)
     incidents: Sequence[RankedIncident] = ()
     gaps: Sequence[DataGap] = ()
-    latency_spikes: int = 0
+    spikes: Sequence[Row] = ()
     states: Sequence[ClusterState] = ()
     is_analyzed: bool = True
     is_simulated: bool = False
@@ -84,6 +85,14 @@ class RangeSummary:
     def worst(self) -> RankedIncident | None:
         """The worst incident, or None if there are at most notices."""
         return next((incident for incident in self.incidents if not incident.is_notice), None)
+
+    def subject(self, about: tuple[str, int] | None = None) -> RankedIncident | Row | None:
+        """Return what a summary's title, impact, cause and graphs are about, or None if there are at most notices.
+
+        That is the incident with the key `about`, or else the worst incident, or else the highest latency spike.
+        """
+        requested = next((ranked for ranked in self.incidents if ranked.incident.key == about), None)
+        return requested or self.worst or next(iter(self.spikes), None)
 
     @property
     def no_data(self) -> list[RangeNs]:
@@ -111,11 +120,12 @@ def summarize_range(timeline: Timeline, states: Sequence[ClusterState], span: Ra
         or within.overlaps(incident.since_ns, incident.over_ns or incident.since_ns)
     ]
     periods = timeline.periods()
+    spikes = [row for row in periods if row.spike and row.overlaps(within)]
     return RangeSummary(
         span=span,
         incidents=sorted(incidents, key=lambda incident: incident.rank, reverse=True),
         gaps=find_gaps(periods, timeline.silences(), states, span),
-        latency_spikes=sum(row.type == "latency_rise" and row.overlaps(within) for row in periods),
+        spikes=sorted(spikes, key=attrgetter("spike.peak_ms", "at_ns"), reverse=True),
         states=states,
         is_analyzed=not timeline.lacks_events(),
         is_simulated=_has_simulated_data(timeline, states, span),

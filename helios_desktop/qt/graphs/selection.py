@@ -24,6 +24,7 @@ from helios_desktop.core.graphs.definitions import (
     latency_graph,
     measured_graphs,
     metric_graphs,
+    other_rpc_graph,
 )
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData, samples_of
 from helios_desktop.core.graphs.periods import GraphPeriod, series_keys
@@ -39,20 +40,30 @@ _LEGACY_LATENCY_KEYS: Final = ("median_latency", "other_rpcs", "rpc:", "latency:
 
 
 class GraphChoice(Struct, frozen=True, omit_defaults=True):
-    """Persisted graph preferences. Empty fields use the default.
+    """One cluster's graph preferences. Empty fields use the default.
 
     Attributes:
         shown: The keys of the selected graphs, from top to bottom.
         rpc: The RPC type in the latency graph.
         statistic: The statistic in the latency graph, such as p99.
         is_log: Whether the scale is logarithmic, by graph key.
-        thresholds: Custom thresholds, by cluster and then by graph key.
     """
 
     shown: tuple[str, ...] = ()
     rpc: str = ""
     statistic: str = ""
     is_log: dict[str, bool] = {}
+
+
+class _StoredChoices(GraphChoice, frozen=True, omit_defaults=True):
+    """All persisted graph preferences. The inherited fields are the defaults, which all clusters shared until 0.10.0.
+
+    Attributes:
+        clusters: The preferences, by cluster.
+        thresholds: Custom thresholds, by cluster and then by graph key.
+    """
+
+    clusters: dict[str, GraphChoice] = {}
     thresholds: dict[str, dict[str, Annotated[float, msgspec.Meta(gt=0, le=MAX_THRESHOLD)]]] = {}
 
 
@@ -62,21 +73,24 @@ class GraphSelection:
     Args:
         definitions: The standard graphs. `update_source` adds the graphs that depend on the source.
         settings: Storage for the selection.
+        cluster_key: Returns the key under which the displayed cluster's preferences are stored.
 
     Attributes:
         graphs: All graphs by key.
     """
 
-    def __init__(self, definitions: Iterable[GraphDefinition], settings: QSettings) -> None:
+    def __init__(
+        self, definitions: Iterable[GraphDefinition], settings: QSettings, cluster_key: Callable[[], str]
+    ) -> None:
         self._settings = settings
+        self._cluster_key = cluster_key
         try:
-            self._choice = msgspec.json.decode(str(settings.value(_SETTING, "{}")), type=GraphChoice)
+            self._stored = msgspec.json.decode(str(settings.value(_SETTING, "{}")), type=_StoredChoices)
         except msgspec.MsgspecError:  # the file may have been edited by hand
-            self._choice = GraphChoice()
+            self._stored = _StoredChoices()
 
         self.graphs = {definition.key: GraphRow(definition) for definition in definitions}
         self._standard_definitions = {key: graph.definition for key, graph in self.graphs.items()}
-        self._cluster = ""
         self.standard = frozenset(self.graphs)
         """Keys of the built-in graphs, which exist for every source."""
 
@@ -91,6 +105,13 @@ class GraphSelection:
         """RPC type shown in the latency graph. Falls back to a default if the user's choice is unavailable."""
         self.statistic = ""
         """Statistic shown in the latency graph. Falls back to a default if the user's choice is unavailable."""
+
+    @property
+    def _choice(self) -> GraphChoice:
+        stored = self._stored
+        return stored.clusters.get(self._cluster_key()) or GraphChoice(
+            stored.shown, stored.rpc, stored.statistic, stored.is_log
+        )
 
     @property
     def titles(self) -> dict[str, str]:
@@ -121,12 +142,11 @@ class GraphSelection:
         """Persist the graph selection without redrawing.
 
         Args:
-            keys: The graph keys, from top to bottom. All clusters share one selection, so previously selected graphs
-                that the current cluster lacks are kept too.
+            keys: The graph keys, from top to bottom. Previously selected graphs that have no data now are kept too.
         """
         own_keys = [LATENCY if key == self.latency else key for key in keys]
         foreign_keys = [key for key in self._choice.shown if key not in self.titles and not _is_latency(key)]
-        self._store(shown=(*own_keys, *foreign_keys))
+        self._choose(shown=(*own_keys, *foreign_keys))
 
     def choose_latency(self, rpc: str, statistic: str) -> None:
         """Persist the latency graph's RPC type and statistic. Takes effect at the next `update_source`.
@@ -135,7 +155,7 @@ class GraphSelection:
             rpc: An RPC type that the source reports (see `latencies`).
             statistic: A statistic available for that RPC type, such as p99.
         """
-        self._store(rpc=rpc, statistic=statistic)
+        self._choose(rpc=rpc, statistic=statistic)
 
     @property
     def chosen_metrics(self) -> tuple[str, ...]:
@@ -144,15 +164,15 @@ class GraphSelection:
 
     def choose_scale(self, key: str, is_log: bool | None) -> None:
         """Persist whether a graph uses a log scale. Pass None to choose the scale automatically."""
-        self._store(is_log=_with_entry(self._choice.is_log, key, is_log))
+        self._choose(is_log=_with_entry(self._choice.is_log, key, is_log))
 
     def choose_threshold(self, key: str, threshold: float | None) -> None:
         """Persist a graph's threshold for the current cluster, in the graph's unit. None restores the default."""
-        cluster_thresholds = _with_entry(self._choice.thresholds.get(self._cluster, {}), key, threshold)
-        self._store(thresholds=_with_entry(self._choice.thresholds, self._cluster, cluster_thresholds or None))
+        cluster_thresholds = _with_entry(self._stored.thresholds.get(self._cluster_key(), {}), key, threshold)
+        self._store(thresholds=_with_entry(self._stored.thresholds, self._cluster_key(), cluster_thresholds or None))
 
     def _customized(self, graph: GraphDefinition) -> GraphDefinition:
-        threshold = self._choice.thresholds.get(self._cluster, {}).get(graph.key)
+        threshold = self._stored.thresholds.get(self._cluster_key(), {}).get(graph.key)
         if threshold is not None:
             graph = replace(graph, threshold=threshold, has_custom_threshold=True)
         if graph.key in self._choice.is_log:
@@ -183,33 +203,36 @@ class GraphSelection:
         statistics = self.latencies.get(rpc) or ["p99"]
         return self._choice.statistic if self._choice.statistic in statistics else statistics[0]
 
-    def _store(self, **changes: object) -> None:
-        self._choice = msgspec.structs.replace(self._choice, **changes)
-        self._settings.setValue(_SETTING, msgspec.json.encode(self._choice).decode())
+    def _choose(self, **changes: object) -> None:
+        choice = msgspec.structs.replace(self._choice, **changes)
+        self._store(clusters=self._stored.clusters | {self._cluster_key(): choice})
 
-    def update_source(
-        self, periods: Sequence[GraphPeriod], scale: TimeScale, state: ClusterState, cluster: str
-    ) -> None:
+    def _store(self, **changes: object) -> None:
+        self._stored = msgspec.structs.replace(self._stored, **changes)
+        self._settings.setValue(_SETTING, msgspec.json.encode(self._stored).decode())
+
+    def update_source(self, periods: Sequence[GraphPeriod], scale: TimeScale, state: ClusterState) -> None:
         """Update the available graphs and latency options to match the data that a source provides.
 
         Args:
             periods: The source's samples.
             scale: The visible time range.
             state: The source's latest state.
-            cluster: The name under which the cluster's thresholds are stored.
         """
 
         def visible_count(key: SeriesKey) -> int:
             return len(part_of(samples_of(periods, key), scale.since_ns / NS, scale.until_ns / NS).values)
 
         keys = series_keys(periods)
-        self._cluster = cluster
         self.latencies = latency_choices(keys, visible_count)
         first_rpc = next(iter(self.latencies), "")
         self.rpc = self._choice.rpc if self._choice.rpc in self.latencies else first_rpc
         self.statistic = self._statistic_of(self.rpc)
 
-        source_graphs = {graph.key: graph for graph in (*measured_graphs(keys), *metric_graphs(keys, state))}
+        rpc_graphs = [other_rpc_graph(keys, rpc, self._statistic_of(rpc)) for rpc in self.latencies if rpc != self.rpc]
+        source_graphs = {
+            graph.key: graph for graph in (*rpc_graphs, *measured_graphs(keys), *metric_graphs(keys, state))
+        }
         source_graphs[LATENCY] = latency_graph(keys, self.rpc, self.statistic)
         # Sources that report disk latency do not report RPC latency.
         self.latency = WAL_FSYNC if WAL_FSYNC in source_graphs and not self.latencies else LATENCY

@@ -2,7 +2,7 @@
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.node_values import LATENCY, NodeContext
+from helios_desktop.core.cluster.node_values import NodeContext, latency_value
 from helios_desktop.core.model.member_report import MemberReport
 from helios_protocol.messages import Status
 from tests.support.spec_messages import GATEWAY, SpecDriver
@@ -36,4 +36,7 @@ def test_unmonitored_node_needs_new_round_trips() -> None:
 
     state = driver.state
     contexts = [NodeContext(node, state, state.health, state.now_ns) for node in ("node2", "node3")]
-    assert list(map(LATENCY.current, contexts)) == [2.0, None]
+    latency = latency_value(state)
+    assert latency is not None
+    assert latency.label == "Latency, avg"
+    assert list(map(latency.current, contexts)) == [2.0, None]

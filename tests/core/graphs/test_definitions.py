@@ -63,13 +63,12 @@ def test_each_choice_of_latency_has_its_title_and_lines() -> None:
         ("Latency p50 and p99", "b p50 (faint)", "b p99"),
         ("Latency p50", "b"),
         ("vote p50", "followers"),
-        ("Latency of snapshot", "mean", "avg since start (faint)", "max since start (faint)"),
+        ("Latency of snapshot", "mean", "avg since start (faint)"),
         ("Latency of snapshot", "avg since start"),
         ("Latency of snapshot", "max since start"),
     ]
     assert [graph.title for graph in graphs if math.isfinite(graph.threshold)] == ["Latency p50"]
     assert [graph.caption.startswith("between two messages") for graph in graphs[4:]] == [True, False, False]
-    assert [line.is_drawn for line in graphs[4].lines(keys, state)] == [True, True, False]
     assert graphs[-1].lines(keys, state)[0].has_sender
     assert [line.member for line in graphs[1].lines(keys, state)] == ["b", "b"]
 

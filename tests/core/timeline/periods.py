@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from helios_desktop.core.model.event import LatencyRise
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.times import TimeBounds
@@ -15,6 +16,11 @@ def period(row_type: str, since_s: int, until_s: int | None, kind: RowKind = Row
     length_s = 1 if until_s is None else until_s - since_s
     fields |= {"duration": f"{length_s} s", "duration_ns": length_s * NS, "is_lasting": until_s is None}
     return Row(key=row_type, at_ns=since_s * NS, kind=kind, type=row_type, subject=row_type, **fields)
+
+
+def spike(since_s: int, until_s: int | None, peak_ms: float = 80) -> Row:
+    rise = LatencyRise("node1", "append_entries", peak_ms, usual_ms=2, since_ns=since_s * NS)
+    return period("latency_rise", since_s, until_s, RowKind.FAULTS, spike=rise)
 
 
 def fault(cause: str, node: str, since_s: int, until_s: int | None, **fields: Any) -> Row:

@@ -8,7 +8,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.timeline.fault_bars import fault_bars, unusual_spans
 from helios_desktop.core.timeline.row import Row
 from helios_protocol.timestamps import NS
-from tests.core.timeline.periods import fault, outage, period
+from tests.core.timeline.periods import fault, outage, period, spike
 
 
 @pytest.mark.parametrize(
@@ -28,6 +28,6 @@ def test_label_and_colour(row: Row, nodes: tuple[str, ...], word: str, is_critic
 def test_latency_spike_is_unusual_but_has_no_bar() -> None:
     standing = fault("other_cluster", "a", 1, None)
     mild = fault("slow_replication", "a", 1, 9, severity=Severity.NOTICE)
-    rows = [standing, mild, outage(5, 5), period("no_data", 1, 9), period("latency_rise", 20, None)]
+    rows = [standing, mild, outage(5, 5), period("no_data", 1, 9), spike(20, None)]
     assert fault_bars(rows) == []
     assert unusual_spans([*rows, fault("stopped", "a", 3, 7)]) == [(3, 7), (20, math.inf)]

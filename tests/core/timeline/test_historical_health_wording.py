@@ -13,7 +13,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.text.formatting import plain_numbers
 from helios_desktop.core.timeline.historical_health import HistoricalHealth, historical_health
 from helios_desktop.core.timeline.row import Row
-from tests.core.timeline.periods import fault, outage, period
+from tests.core.timeline.periods import fault, outage, period, spike
 from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, three_node_driver
 
 NOW = START_S + 60
@@ -55,7 +55,7 @@ def health_from_rows(
             f"{SLOW} until a few seconds earlier. {CALM}",
         ),
         (fault("slow_replication", "node2", NOW - 30, NOW - 16), Health.HEALTHY, HEALTHY, CALM),
-        (period("latency_rise", *AROUND), Health.UNKNOWN, "Latency was high", f"latency_rise. {CALM}"),
+        (spike(*AROUND), Health.UNKNOWN, "Latency was high", f"latency_rise. {CALM}"),
         (period("no_data", *AROUND), Health.UNKNOWN, "Nothing was reported", f"no_data. {UNSEEN}"),
         (period("connection_lost", *AROUND), Health.HEALTHY, HEALTHY, f"connection_lost. {CALM}"),
         (outage(NOW + 2, NOW + 9), Health.UNKNOWN, UNKNOWN, f"{LED} Writes may have paused."),

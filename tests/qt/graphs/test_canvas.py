@@ -140,11 +140,11 @@ async def test_replay_range_follows_selected_time(panel: GraphsPanel, recorded: 
 def test_selection_handles_unavailable_graphs(settings: QSettings) -> None:
     """Graphs that the source lacks stay in the settings but are not offered."""
     settings.setValue("graphs", '{"shown": ["lag", "rpc::p90", "metric:gauge:elsewhere"]}')
-    selection = GraphSelection(standard_graphs(), settings)
+    selection = GraphSelection(standard_graphs(), settings, lambda: "prod")
 
     selection.show(["term"])
 
-    assert settings.value("graphs") == '{"shown":["term","metric:gauge:elsewhere"]}'
+    assert '"prod":{"shown":["term","metric:gauge:elsewhere"]}' in str(settings.value("graphs"))
     assert selection.available(["unknown", "round_trip", "lag"]) == ["lag"]
 
 

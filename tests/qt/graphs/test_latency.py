@@ -1,10 +1,13 @@
 """Tests for the latency graph and its RPC and statistic menus."""
 
+from dataclasses import replace
+
 import pytest
 from PySide6.QtCore import QSettings, Qt
 from PySide6.QtWidgets import QComboBox
 from pytestqt.qtbot import QtBot
 
+from helios_desktop.qt.graphs.graph_list import listed_graphs, toggle_in_view
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.style import dimensions
@@ -163,29 +166,64 @@ def test_legacy_latency_keys_are_migrated(view: ViewContext, settings: QSettings
 
 
 @pytest.mark.slow
-def test_cumulative_extremes_plotted_on_click(panel: GraphsPanel, live: FakeCluster) -> None:
-    """The minimum and maximum since start appear only in the legend until they are clicked."""
-    for count in range(1, 9):
-        advance_cluster(live, 1)
-        stats = {"count": 100 * count, "avg_value_ms": 2.5001, "min_value_ms": 1, "max_value_ms": 900}
-        live.frame("node1", "latency", {"aggregated": {"append_entries": stats}})
+def test_totals_have_a_short_legend_after_a_failover(panel: GraphsPanel, live: FakeCluster) -> None:
+    for leader, term in (("node1", 4), ("node2", 5)):
+        for count in range(1, 9):
+            advance_cluster(live, 1, leader=leader, term=term)
+            stats = {"count": 100 * count, "avg_value_ms": 2.5001, "min_value_ms": 1, "max_value_ms": 900}
+            live.frame(leader, "latency", {"aggregated": {"append_entries": stats}})
+    show(panel.view, live.monitor)
+
+    strokes = {trace.line.name: panel.drawn[0].pen_of(trace.line)[1] for trace in graph(panel).all_lines}
+    assert strokes == {
+        "node2 mean": Qt.PenStyle.SolidLine,
+        "node1 mean": Qt.PenStyle.SolidLine,
+        "node2 avg since start": Qt.PenStyle.DashLine,
+    }
+    assert graph(panel).axis.top < 10
+    assert entries(panel.labels.statistic_menu) == ["mean", "avg", "min", "max"]
+
+
+def send_two_rpc_types(cluster: FakeCluster) -> None:
+    for _message in range(3):
+        advance_cluster(cluster, 1)
+        stats = {"count": 9, "min_value_ms": 1, "max_value_ms": 90}
+        by_rpc = {"append_entries": stats | {"avg_value_ms": 2}, "request_vote": stats | {"avg_value_ms": 40}}
+        cluster.frame("node1", "latency", {"aggregated": by_rpc})
+
+
+def test_second_rpc_type_can_be_added_below(panel: GraphsPanel, live: FakeCluster) -> None:
+    send_two_rpc_types(live)
+    show(panel.view, live.monitor)
+
+    (key,) = (row.key for row in listed_graphs(ensure_drawn(panel)) if row.title == "Latency of request_vote")
+    toggle_in_view(panel, key)
+
+    top, *_others, bottom = ensure_drawn(panel).graphs
+    assert (top.current["avg"], bottom.current["avg"]) == (2, 40)
+    assert top.data.scale == bottom.data.scale
+
+
+def test_choices_belong_to_their_cluster(panel: GraphsPanel, live: FakeCluster) -> None:
+    def choices() -> tuple[str, str, list[str]]:
+        ensure_drawn(panel)
+        return panel.selection.rpc, panel.selection.statistic, panel.shown.keys
+
+    other = FakeCluster()
+    other.monitor.config = replace(other.monitor.config, saved_id="other")
+    other.go_live()
+    for cluster in (other, live):
+        send_two_rpc_types(cluster)
+        show(panel.view, cluster.monitor)
+    defaults = choices()
+
+    panel.choose_latency("request_vote", "avg")
+    panel.shown.choose(["latency", "term"])
+    show(panel.view, other.monitor)
+    assert choices() == defaults
 
     show(panel.view, live.monitor)
-    assert legend(panel)[1:] == [
-        ["mean", "2.5 ms", "2.5 ms", "2.5 ms"],
-        ["avg since start", "2.5 ms", "2.5 ms", "2.5 ms"],
-        ["min since start", "1 ms", "", ""],
-        ["max since start", "900 ms", "", ""],
-    ]
-
-    strokes = {trace.line.name: panel.drawn[0].pen_of(trace.line)[1] for trace in graph(panel).lines}
-    assert strokes == {"mean": Qt.PenStyle.SolidLine, "avg since start": Qt.PenStyle.DashLine}
-    assert graph(panel).axis.top < 10
-
-    table = panel.labels.tables[0]
-    user.click_row(table, table.model().index(3, 0))
-    assert legend(panel)[3:] == [["min since start", "\N{EN DASH}", "", ""], ["max since start", *["900 ms"] * 3]]
-    assert graph(panel).axis.top >= 900
+    assert choices() == ("request_vote", "avg", ["latency", "term"])
 
 
 @pytest.mark.slow

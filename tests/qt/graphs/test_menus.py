@@ -1,5 +1,6 @@
 """Tests for the graph context menu and the graph commands in the menu bar and palette."""
 
+from dataclasses import replace
 from typing import NamedTuple
 
 import pytest
@@ -147,7 +148,9 @@ def test_custom_threshold_is_per_cluster(panel: GraphsPanel, live: FakeCluster, 
     assert graph(panel).reading.is_high is True
     assert ("slow above 3.5\xa0ms" in labels(panel)) is True
 
-    show(panel.view, FakeCluster(name="Other").monitor)
+    other = FakeCluster().monitor
+    other.config = replace(other.config, saved_id="other")
+    show(panel.view, other)
     assert not graph(panel).definition.has_custom_threshold
 
     show(panel.view, live.monitor)

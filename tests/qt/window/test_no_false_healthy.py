@@ -25,7 +25,7 @@ async def headline_of(window: MainWindow, path: Path) -> str:
     return window.panels.header.headline.text
 
 
-@pytest.mark.parametrize("headline", ["No incident", "No data for", "The data has 1 gap", "Latency rose sharply"])
+@pytest.mark.parametrize("headline", ["No incident", "No data for", "The data has 1 gap", "Latency rose to"])
 async def test_headline_of_recording_and_report(window: MainWindow, tmp_path: Path, headline: str) -> None:
     fake = await start_recorded_cluster(path := tmp_path / "a.journal")
     fake.go_live()
@@ -40,7 +40,7 @@ async def test_headline_of_recording_and_report(window: MainWindow, tmp_path: Pa
             fake.wait(2)
             fake.phase("node3", Phase.LIVE)
             fake.status("node3", commit=104_253)
-        case "Latency rose sharply":
+        case "Latency rose to":
             run(fake, 10, 400)
     run(fake, 30)
     await fake.monitor.close_recording()

@@ -117,7 +117,7 @@ async def test_totals_are_drawn_as_mean_in_node_colour(window: MainWindow) -> No
         "avg since start": (node_colour, "DashLine"),
     }
     assert plot.graph.axis.top < 10
-    assert plot.graph.current["max since start"] == 750
+    assert "max since start" not in plot.graph.current
     assert [row.line.name for row in plot.graph.legend_rows(None) if row.peak] == ["mean", "avg since start"]
     window.panels.charts.choose_latency("append_entries", "max")
     await settle(window)

@@ -160,7 +160,7 @@ def _sample_ranges(store: SeriesStore, before: ClusterState, after: ClusterState
     if observation.kind is Kind.FRAME and not is_new:
         return  # any series that this message invalidates is ended on the next tick
 
-    reporter = _find_range_reporter(after)
+    reporter = find_range_reporter(after)
     reported_latency = None if reporter is None else reporter.report.latency
     sent_s = None if reported_latency is None else reported_latency.at_ns / NS
     by_rpc = stats_by_rpc(reported_latency)
@@ -344,7 +344,7 @@ def _ranges(observer: ObserverState) -> dict[str, Stats]:
     return {name: stats for name, stats in by_rpc.items() if stats.count and stats.p99_value_ms is None}
 
 
-def _find_range_reporter(state: ClusterState) -> ObserverState | None:
+def find_range_reporter(state: ClusterState) -> ObserverState | None:
     """Select the server whose latency ranges are plotted, preferring the leader."""
     off_ns = last_off_ns(state, Topic.LATENCY)
 
