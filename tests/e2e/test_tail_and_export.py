@@ -88,7 +88,8 @@ def test_live_export_is_in_the_time_zone_of_the_user(shell: Shell, tmp_path: Pat
     process = shell.run_for(2, "export", "--demo", "--periodic", "--format", "csv", "--out", str(path))
     assert process.returncode == 0, process.stderr
     with path.open(encoding="utf-8-sig", newline="") as file:
-        rows = list(csv.DictReader(file))
+        notice, *rows = csv.DictReader(file)
+    assert notice["type"] == "simulated"
     assert any(row["type"] == "status" for row in rows)
     assert all(row["time_zone"] in ("UTC+01:00", "UTC+02:00") for row in rows)
     assert f"{len(rows)} rows in {path}" in process.stderr
