@@ -172,6 +172,42 @@ def test_outages_and_new_leaders_are_the_last_rows_to_be_dropped() -> None:
     assert [group.row.type for group in kept_rows] == ["leader_change", "outage"]
 
 
+def test_topic_turned_off_and_on_is_one_group_of_two_rows(tmp_path: Path) -> None:
+    driver = three_node_driver()
+    for off_topics in ({Topic.LATENCY, Topic.UPTIME}, {Topic.UPTIME}, set(), {Topic.SNAPSHOT}):
+        for node in driver.state.observers:
+            driver.text(node, subscribe_frame(ALL_TOPICS - off_topics), Kind.SENT)
+        for _period in range(2):
+            driver.wait(5)
+            driver.beat()
+
+    def switches(rows: list[Row]) -> list[tuple[str, str, list[str]]]:
+        groups = group_repeats([row for row in rows if row.type == "subscription"], UTC)
+        return [
+            (row.subject, plain_numbers(row.duration), [inner.subject for inner in own[:-1]]) for row, own in groups
+        ]
+
+    rows = rows_of(build_live_timeline(driver.observations))
+    ongoing, *ended = switches(rows)
+    assert ongoing == ("Subscription turned off: Snapshots.", "10 s", [])
+    assert sorted(ended) == [
+        ("Subscription turned off: Latency.", "10 s", ["Subscription turned on: Latency."]),
+        ("Subscription turned off: Uptime.", "20 s", ["Subscription turned on: Uptime."]),
+    ]
+    with recorded_timeline(driver.observations, tmp_path / "journal") as timeline:
+        assert switches(rows_of(timeline))[1:] == ended
+
+
+def test_topic_that_is_off_does_not_explain_a_silence() -> None:
+    driver = three_node_driver()
+    for node in driver.state.observers:
+        driver.text(node, subscribe_frame(ALL_TOPICS - {Topic.LATENCY}), Kind.SENT)
+    driver.wait(90)
+    driver.beat()
+
+    assert "no_data" in [row.type for row in rows_of(build_live_timeline(driver.observations))]
+
+
 @pytest.mark.slow
 def test_resubscribe_does_not_duplicate_election_row() -> None:
     driver = three_node_driver()
