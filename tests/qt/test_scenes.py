@@ -24,7 +24,7 @@ from tests.qt.scenes import check_picture, check_scene, check_text, scene_lines
 from tests.qt.settling import settle
 from tests.support.fakes import START_S, FakeCluster, show
 from tests.support.qt import user
-from tests.support.qt.graphs import hover_tooltip, pixel_at_time
+from tests.support.qt.graphs import hover_tooltip, legend_cell, pixel_at_time
 from tests.support.recordings import NODES, start_recorded_cluster, wait_until_written
 from tests.support.reports import real_recording
 
@@ -121,17 +121,18 @@ async def test_from_a_spike_to_its_message(window: MainWindow) -> None:
     await check(window, "pointer", keeps_pointer=True)
     table = charts.labels.tables[0]
     user.point(table)
-    user.click_row(table, table.model().index(2, 1))
+    user.click_row(table, legend_cell(table, 2, 1))
     await check(window, "message")
     assert '"p99_value_ms": 900' in window.panels.inspector.text.plain_text
     size = window.size()
-    window.resize(1_100, size.height())  # too narrow for the list of metrics
+    window.view.navigator.open_page(None)
+    window.resize(850, size.height())  # too narrow for the list of metrics
     await settle(window)
     user.click(window.panels.timeline.header.more_graphs)
     user.choose(check_menu("graph-menu"), "sessions")
     window.resize(size)
     await settle(window)
-    user.click_row(table, table.model().index(0, 0))
+    user.click_row(table, legend_cell(table, 0, 0))
     await check(window, "isolated")
 
 
@@ -278,7 +279,7 @@ async def test_tour_of_the_graphs(window: MainWindow) -> None:
         await tour.after(f"search for {label}")
     table = charts.labels.tables[0]
     table.setFocus(Qt.FocusReason.TabFocusReason)
-    await tour.press("Down", "Space", "Return", "Ctrl+Shift+C")
+    await tour.press("Right", "Right", "Right", "Space", "Return", "Ctrl+Shift+C")
     check_picture("copied-graph", QApplication.clipboard().image())
     check_text("graphs-tour", tour.lines)
 

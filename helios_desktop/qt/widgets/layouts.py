@@ -52,6 +52,7 @@ def scroll_area(content: QWidget) -> QScrollArea:
     """Wrap `content` in a transparent vertical scroll area that is not a tab stop."""
     content.setProperty("kind", "ground")
     area = QScrollArea()
+    area.setFrameShape(QScrollArea.Shape.NoFrame)
     area.setWidgetResizable(True)
     area.setFocusPolicy(Qt.FocusPolicy.NoFocus)
     area.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)

@@ -11,6 +11,7 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.support.qt.app import Start
+from tests.support.qt.steps import add_gateway
 from tests.support.qt.user import click, fill
 from tests.support.spec_server import PASSWORD, USERNAME, spec_server
 from tests.support.waiting import until
@@ -48,12 +49,9 @@ async def test_prompts_for_password_and_keeps_subscriptions(
         async with start() as window:
             await log_in(window, name)
             bar = window.panels.subscriptions
-            banner = window.panels.banner
             assert bar.topics == ALL_TOPICS - {Topic.LATENCY}
             click(bar.switches[Topic.UPTIME])
-            await until(banner.add.isVisible)
-            fill(banner.addresses, other.url)
-            click(banner.add)
+            await add_gateway(window, other.url)
             await until(lambda: len(window.view.state.observers) == 2 and bar.monitor is not None and bar.isVisible())
             assert bar.topics == ALL_TOPICS - {Topic.LATENCY, Topic.UPTIME}
 

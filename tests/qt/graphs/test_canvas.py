@@ -10,9 +10,10 @@ from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.selection import GraphSelection
 from helios_desktop.qt.style.theme import DARK
 from tests.qt.graphs.pixels import filled, row
+from tests.qt.rings import Ring
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.qt import user
-from tests.support.qt.graphs import NBSP, ensure_drawn, fault_row, legend, pixel_at_time, run
+from tests.support.qt.graphs import NBSP, ensure_drawn, fault_row, pixel_at_time, run
 from tests.support.recordings import wait_until_written
 
 
@@ -91,23 +92,6 @@ def test_accessible_text_ignores_live_updates(panel: GraphsPanel, live: FakeClus
 
     panel.view.navigator.select_time(at(8))
     assert f"p99 4{NBSP}ms" in ensure_drawn(panel).accessibleDescription()
-
-
-def test_legend_header_shows_time_of_values(panel: GraphsPanel, live: FakeCluster) -> None:
-    run(live, 5)
-    show(panel.view, live.monitor)
-    assert legend(panel)[0][1] == "now"
-
-    panel.view.navigator.pause()
-    assert legend(panel)[0][1] == "at 22:13:25"
-
-    for second, title in (2, "at 22:13:22"), (2 - 86_400, "13 Nov at 22:13:22"):
-        panel.point(at(second))
-        assert legend(panel)[0][1].split() == title.split()
-
-    panel.view.navigator.go_back()
-    panel.range.select(START_S, START_S + 3)
-    assert legend(panel)[0][1] == "at 22:13:23"
 
 
 @pytest.mark.slow
@@ -217,16 +201,13 @@ def test_faults_draw_bars_and_tint_plots(panel: GraphsPanel, live: FakeCluster) 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("height", "nodes", "lanes"), [(47, 3, 0), (48, 3, 3), (120, 7, 7), (120, 9, 0)])
-def test_node_lanes_default_and_toggle(
-    panel: GraphsPanel, live: FakeCluster, height: int, nodes: int, lanes: int
-) -> None:
+@pytest.mark.parametrize(("height", "nodes", "lanes"), [(0, 3, 3), (63, 4, 0), (64, 4, 4), (120, 7, 7), (120, 9, 0)])
+def test_node_lanes_default_and_toggle(panel: GraphsPanel, height: int, nodes: int, lanes: int) -> None:
     """Node lanes are shown by default if they fit, and can be toggled in any time range."""
     names = [f"node{number}" for number in range(1, nodes + 1)]
-    live.frame("node1", "status", {"node_id": "node1", "state": "Leader", "term": 4, "peers": names[1:]})
     panel.max_lanes_px = height
 
-    show(panel.view, live.monitor)
+    show(panel.view, Ring(names=tuple(names)).fake.monitor)
     assert panel.node_lanes == names[:lanes], "lanes are set before the first frame"
 
     panel.range.select(START_S - 900, START_S - 800)
@@ -237,7 +218,7 @@ def test_node_lanes_default_and_toggle(
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("average_px", "expected"),
-    [(84, [180, 36, 36]), (92, [180, 48, 48]), (110, [210, 60, 60]), (200, [400, 100, 100])],
+    [(91, [180, 37, 37]), (99, [180, 49, 49]), (110, [191, 60, 60]), (200, [381, 100, 100])],
 )
 def test_latency_graph_is_tallest_and_shrinks_last(
     panel: GraphsPanel, live: FakeCluster, average_px: int, expected: list[int]

@@ -234,7 +234,7 @@ def test_each_leader_has_own_legend_rows(panel: GraphsPanel, live: FakeCluster) 
         live.frame(leader, "latency", {"aggregated": {"append_entries": stats}})
     show(panel.view, live.monitor)
 
-    rows = {name: values for name, *values in legend(panel)[1:]}
+    rows = {name: values for name, *values in legend(panel)}
     assert rows["node1 avg"] == ["7 ms", "40 ms", "40 ms"]
     assert rows["node2 avg"] == ["\N{EN DASH}", "2 ms", "2 ms"]
     layout = panel.drawn[0]
@@ -262,7 +262,7 @@ def test_isolated_statistic_survives_leader_change(panel: GraphsPanel, live: Fak
     panel.redraw()
 
     assert [trace.line.name for trace in graph(panel).lines] == ["node2 avg", "node1 avg"]
-    assert [row[0] for row in legend(panel)[1:3]] == ["node2 avg", "node1 avg"]
+    assert [row[0] for row in legend(panel)[:2]] == ["node2 avg", "node1 avg"]
 
     (commits,) = graph(panel, "commit_rate").lines
     assert panel.drawn[1].pen_of(commits.line)[0] == panel.view.theme.text_secondary, "commits belong to no node"

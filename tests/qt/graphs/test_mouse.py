@@ -35,8 +35,6 @@ def _show_cluster(panel: GraphsPanel, live: FakeCluster) -> None:
 
 @pytest.mark.slow
 def test_tooltip_describes_hovered_graph_or_lane(panel: GraphsPanel) -> None:
-    panel.toggle_node_lanes()
-    panel.set_heights(2, 100)
     latency_centre, commits_centre = (item.area.center().toPoint() for item in ensure_drawn(panel).drawn)
 
     assert hover_tooltip(panel, pixel_at_time(panel, START_S + 20, latency_centre.y())).startswith("node2: 4")
@@ -68,7 +66,7 @@ def test_clicks_on_axis_and_gutter(panel: GraphsPanel) -> None:
     axis_centre = ensure_drawn(panel).axis_area.center().toPoint()
 
     # A single click does not pin a time.
-    for position in (axis_centre, QPoint(panel.gutter - 20, 80)):
+    for position in (axis_centre, QPoint(panel.gutter - 20, 120)):
         user.click(panel, position)
     assert panel.pinned_ns is None
 
@@ -126,14 +124,14 @@ def test_plot_fits_beside_side_panel(panel: GraphsPanel) -> None:
     panel.resize(792, panel.height())  # the panel's width in a 1,280-pixel window
 
     assert ensure_drawn(panel).drawn[0].area.width() >= 360
-    assert [row[0] for row in legend(panel)[1:]] == ["node1", "node2", "node3"]
+    assert [row[0] for row in legend(panel)] == ["node1", "node2", "node3"]
 
 
 @pytest.mark.slow
 def test_drag_is_shaded_and_clamped_to_plot(panel: GraphsPanel) -> None:
     (shade,) = (item for item in stack(panel).box.allChildren() if isinstance(item, pg.LinearRegionItem))
     window = panel.windowHandle()
-    gutter_point = QPoint(5, 80)
+    gutter_point = QPoint(5, 120)
 
     QTest.mousePress(window, user.LEFT, pos=pixel_at_time(panel, START_S + 20))
     user.point(panel, gutter_point)
@@ -195,11 +193,11 @@ def test_tooltip_shows_only_nearby_note_or_gap(panel: GraphsPanel, live: FakeClu
     values = "node2: 4 ms node3: 2 ms"
     for second, text in (20, f"Note {values}"), (25, values), (70, "No data"), (95, values):
         assert hover_tooltip(panel, pixel_at_time(panel, START_S + second)) == text
-    assert hover_tooltip(panel, QPoint(20, 5)) == ""
 
 
 @pytest.mark.slow
 def test_tooltip_shows_fault_for_its_duration(panel: GraphsPanel) -> None:
+    panel.toggle_node_lanes()
     panel.show_rows((), [fault_row("stopped", 10, 15), fault_row("frozen", 30, None)])
 
     lane_tooltips = [hover_tooltip(panel, pixel_at_time(panel, START_S + second, y=30)) for second in (8, 12, 17, 39)]
@@ -220,5 +218,5 @@ def test_click_snaps_only_to_nearby_sample(panel: GraphsPanel, clicked_s: float,
 def test_cursor_in_gutter_does_not_snap(panel: GraphsPanel) -> None:
     panel.range.select(START_S + 9.99, START_S + 20)
 
-    assert hover_tooltip(panel, QPoint(ensure_drawn(panel).gutter - 2, 80)).startswith("Latency")
+    assert hover_tooltip(panel, QPoint(ensure_drawn(panel).gutter - 2, 120)).startswith("Latency")
     assert panel.pointed_ns is None

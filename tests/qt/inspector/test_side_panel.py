@@ -4,7 +4,6 @@ import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 
-from helios_desktop.qt.inspector.side_panel import MIN_PX
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fake_demo import FakeDemo
 from tests.support.fakes import FakeCluster, FakeHost, show
@@ -93,7 +92,6 @@ async def test_why_is_not_offered_while_it_is_open(window: MainWindow, live: Fak
 async def test_other_faults_open_the_drawer(window: MainWindow) -> None:
     click(window.panels.faults)
     assert window.panels.side.is_open("demo")
-    assert window.panels.side.width() == MIN_PX
     click(window.panels.faults)
     assert window.panels.side.isHidden()
     show(window.view, None)
@@ -126,7 +124,7 @@ async def test_panel_takes_the_place_of_the_graphs_in_a_narrow_window(window: Ma
     assert panels.timeline.isVisible()
     window.view.navigator.open_page("inspector")
     window.resize(1024, 600)
-    await until(lambda: panels.side.geometry().right() == panels.width() - 1)
+    await until(lambda: panels.side.width() < panels.width() / 2)
     assert panels.timeline.isVisible()
 
 

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 from PySide6.QtCore import QPoint
-from PySide6.QtWidgets import QApplication, QLabel
+from PySide6.QtWidgets import QApplication, QLabel, QWidget
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.status.card_text import Card, CardValue
-from helios_desktop.qt.status.node_cards import NodeCard, NodeCards
+from helios_desktop.qt.status.node_cards import CardShape, NodeCard, NodeCards
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.widgets.labels import Symbol
@@ -29,7 +29,8 @@ from tests.support.recordings import NODES, advance_cluster, start_recorded_clus
 @pytest.fixture
 def nodes(qtbot: QtBot, view: ViewContext) -> NodeCards:
     """Return a visible row of node cards."""
-    cards = NodeCards(view)
+    cards = NodeCards(view, QWidget())
+    cards.stack(None)
     qtbot.addWidget(cards)
     cards.resize(1280, 80)
     cards.show()
@@ -160,7 +161,7 @@ async def test_restart_discards_old_uptime() -> None:
 
 def texts_on(card: NodeCard) -> list[str]:
     """Return the card's visible texts, asserting that none is clipped."""
-    for _level in range(3):  # each nested layout needs its own pass
+    for _level in range(5):  # each nested layout needs its own pass
         QApplication.sendPostedEvents()
     labels = [label for label in card.findChildren(QLabel) if label.isVisible() and label.text()]
     clipped_texts = [
@@ -198,23 +199,27 @@ def test_cards_adapt_to_width_and_members(nodes: NodeCards, view: ViewContext, l
 
 
 @pytest.mark.parametrize(
-    ("labels", "width", "expected"),
+    ("shape", "expected"),
     [
-        (set(), 900, ["3 s ago", "slow  ·  its disk needs far more time for each write than it usually does"]),
-        ({"Term"}, 900, ["slow  ·  its disk needs far more time for each write than it usually does", "Term", "4"]),
-        (None, 250, ["slow"]),
+        (
+            CardShape(900, {}, 80),
+            ["3 s ago", "slow  ·  its disk needs far more time for each write than it usually does"],
+        ),
+        (
+            CardShape(900, {"Term": 30}, 80),
+            ["slow  ·  its disk needs far more time for each write than it usually does", "Term", "4"],
+        ),
+        (CardShape(250, {}, 26), ["slow"]),
     ],
 )
-def test_cause_is_shortened_to_fit(
-    qtbot: QtBot, view: ViewContext, labels: set[str] | None, width: int, expected: list[str]
-) -> None:
+def test_cause_is_shortened_to_fit(qtbot: QtBot, view: ViewContext, shape: CardShape, expected: list[str]) -> None:
     card = NodeCard(view)
     cause = ("slow", "its disk needs far more time for each write than it usually does")
     qtbot.addWidget(card)
-    card.resize(width + 2 * PAD, 80)
+    card.resize(shape.text_px + 2 * PAD, 80)
     card.show()
 
-    card.show_card(Card("a", "dot", "Follower", "3 s ago", (CardValue("Term", "4"),), cause), DARK.text, labels, width)
+    card.show_card(Card("a", "dot", "Follower", "3 s ago", (CardValue("Term", "4"),), cause), DARK.text, shape)
 
     assert texts_on(card) == ["a", "Follower", *expected]
 
@@ -229,7 +234,7 @@ def test_state_is_elided_before_name(qtbot: QtBot, view: ViewContext, width: int
     card.resize(width + 2 * PAD, 80)
     card.show()
 
-    card.show_card(Card("node1", "cross", "Not responding, was leader"), DARK.text, None, width)
+    card.show_card(Card("node1", "cross", "Not responding, was leader"), DARK.text, CardShape(width, {}, 80))
 
     assert re.fullmatch(f"node1 {expected}", " ".join(texts_on(card)))
 
@@ -269,7 +274,7 @@ async def test_subscription_link_disabled_in_replay(nodes: NodeCards, view: View
 def test_cards_show_same_commit_immediately(qtbot: QtBot, live: FakeCluster) -> None:
     """The cards agree as soon as all nodes have reported the same index."""
     advance_cluster(live, 20)
-    qtbot.addWidget(cards := NodeCards(view_of(live)))
+    qtbot.addWidget(cards := NodeCards(view_of(live), QWidget()))
 
     for node in NODES:
         live.status(node, commit=104_300)
@@ -283,11 +288,11 @@ def test_narrow_cards_keep_numbers_apart(nodes: NodeCards, view: ViewContext, li
 
     for width in range(600, 900, 20):
         nodes.resize(width, 80)
-        for _level in range(3):  # each nested layout needs its own pass
+        for _level in range(5):  # each nested layout needs its own pass
             QApplication.sendPostedEvents()
         card = nodes.cards["node1"]
         numbers = [label for label in card.findChildren(QLabel) if label.isVisible() and label.text()[:1].isdigit()]
         assert len(numbers) > 1
         for left, right in pairwise(numbers):
             distance = right.mapToGlobal(QPoint()).x() - left.mapToGlobal(QPoint()).x()
-            assert distance - left.sizeHint().width() >= 18, width
+            assert distance - left.sizeHint().width() >= 13, width

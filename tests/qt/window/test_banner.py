@@ -10,18 +10,16 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.core.cluster.state import NodeState
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.writer_thread import RecordingStatus
-from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
+from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.qt.connect.config_builder import guess_gateway
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.wording.connection_text import set_aside_text
-from helios_protocol.json_codec import encode
 from tests.support.captured_cluster import GATEWAYS, FakeGoCluster
 from tests.support.fakes import NS, FakeCluster, RecordingMonitor, view_of
 from tests.support.qt.user import click
 from tests.support.spec_server import EXAMPLES
-from tests.tools.pictures import follower
 
 
 def banner_of(qtbot: QtBot, fake: FakeCluster) -> Banner:
@@ -164,19 +162,6 @@ def test_gateway_address_guessing(gateway: str, raft: str, guessed: str) -> None
     assert guess_gateway(parse_address(gateway), "node-1", NodeState("node-2", address=raft)) == guessed
 
 
-@pytest.mark.slow
-def test_missing_gateways_are_named_and_asked_for(qtbot: QtBot) -> None:
-    banner = banner_of(qtbot, follower())
-    assert banner.text == "You see only node-1. Add the gateways of node-2 and node-3:"
-    assert banner.addresses.text() == "http://10.20.0.11:8444, http://10.20.0.11:8445"
-    assert offered(banner) == ["Add", "Edit connection…", "Dismiss"]
-    with qtbot.waitSignal(banner.gateways_changed) as signal:
-        click(banner.add)
-    assert signal.args == [banner.addresses.text(), ""]
-    click(banner.dismiss)
-    assert banner.isHidden()
-
-
 @pytest.mark.usefixtures("without_fts5")
 def test_sqlite_without_fts5_is_not_blamed_on_the_folder(qtbot: QtBot, fake: FakeCluster) -> None:
     fake.monitor = monitor = RecordingMonitor(fake.monitor.config, lambda: fake.now_ns)
@@ -206,51 +191,6 @@ def test_saved_file_can_be_opened_and_has_no_details(qtbot: QtBot, live: FakeClu
     banner = banner_of(qtbot, live)
     banner.confirm("3 rows were saved.", Path("events.csv"))
     assert offered(banner) == ["Open", "Dismiss"]
-
-
-@pytest.mark.parametrize(
-    ("addresses", "is_simulated", "asks"), [("a", False, True), ("ab", False, False), ("a", True, False)]
-)
-def test_gateway_prompt_needs_real_cluster_and_attempts(
-    qtbot: QtBot, addresses: str, is_simulated: bool, asks: bool
-) -> None:
-    fake = FakeCluster(*(f"http://{host}:8080" for host in addresses))
-    fake.phase("a:8080", Phase.LIVE)
-    status = encode({"type": "status", "data": EXAMPLES["status"], "simulated": is_simulated}).decode()
-    fake.see(Observation("a:8080", 1, fake.now_ns, Kind.FRAME, status))
-    assert banner_of(qtbot, fake).add.isVisible() is asks
-
-
-@pytest.mark.parametrize(("dead_hosts", "asks"), [("b", True), ("bc", False)])
-def test_silent_address_counts_as_one_member(qtbot: QtBot, dead_hosts: str, asks: bool) -> None:
-    fake = FakeCluster("http://a:8080", *(f"http://{host}:8080" for host in dead_hosts))
-    for host in dead_hosts:
-        fake.phase(f"{host}:8080", Phase.BACKOFF, Cause.REFUSED)
-    fake.phase("a:8080", Phase.LIVE)
-    fake.frame("a:8080", "status", EXAMPLES["status"])
-    assert banner_of(qtbot, fake).add.isVisible() is asks
-
-
-def test_offer_returns_on_new_or_no_monitored_member(qtbot: QtBot) -> None:
-    fake = FakeCluster("http://node1:8080", "http://node2:8080")
-    for node, role in (("node1", "Leader"), ("node2", "Follower")):
-        fake.phase(f"{node}:8080", Phase.LIVE)
-        status_data = {"node_id": node, "state": role, "peers": ["node1", "node2", "node3"]}
-        fake.frame(f"{node}:8080", "status", EXAMPLES["status"] | status_data)
-    banner = banner_of(qtbot, fake)
-    assert banner.text == "You see only node1 and node2. Add the gateway of node3:"
-    click(banner.dismiss)
-
-    fake.frame("node1:8080", "peer_change", {"event_type": "added", "peer_id": "node4"})
-    banner.refresh()
-    assert banner.addresses.text() == "http://node3:8080, http://node4:8080"
-    click(banner.dismiss)
-
-    for node in ("node2", "node1"):
-        fake.frame("node1:8080", "peer_change", {"event_type": "removed", "peer_id": node})
-    banner.refresh()
-    assert banner.text == "You see none of the members. Add the gateways of node3 and node4:"
-    assert offered(banner) == ["Add", "Edit connection…"]
 
 
 def test_address_of_a_removed_member_is_offered_to_be_dropped(qtbot: QtBot) -> None:

@@ -1,19 +1,19 @@
 """Gateway suggestions derive from untrusted peer addresses and node IDs."""
 
 import pytest
+from msgspec.json import encode
 from PySide6.QtCore import QPoint
-from PySide6.QtGui import QEnterEvent
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.state import NodeState
-from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.qt.connect.config_builder import guess_gateway
 from helios_desktop.qt.navigation.view_context import ViewContext
-from helios_desktop.qt.window.banner import Banner
+from helios_desktop.qt.window.gateway_offer import GatewayDialog, GatewayOffer
 from tests.support.fakes import FakeCluster, show, view_of
-from tests.support.qt.user import fill, leave
+from tests.support.qt.user import click, fill
 from tests.support.spec_server import EXAMPLES
 
 SUGGESTIONS = "http://gw:8081, http://gw:8082"
@@ -40,15 +40,24 @@ def view(fake: FakeCluster) -> ViewContext:
     return view_of(fake)
 
 
+def offer_of(qtbot: QtBot, view: ViewContext) -> GatewayOffer:
+    offer = GatewayOffer(view)
+    qtbot.addWidget(offer)
+    offer.refresh()
+    return offer
+
+
 @pytest.fixture
-def banner(qtbot: QtBot, view: ViewContext) -> Banner:
-    banner = Banner(view)
-    qtbot.addWidget(banner)
-    banner.resize(1280, 40)
-    banner.refresh()
+def offer(qtbot: QtBot, view: ViewContext) -> GatewayOffer:
+    return offer_of(qtbot, view)
+
+
+def open_dialog(offer: GatewayOffer) -> GatewayDialog:
+    offer.refresh()
+    click(offer)
     QApplication.processEvents()
-    leave(banner)  # the window may have opened under the pointer
-    return banner
+    (dialog,) = offer.findChildren(GatewayDialog)
+    return dialog
 
 
 @pytest.mark.parametrize(
@@ -77,51 +86,82 @@ def test_invalid_host_is_not_suggested(host: str) -> None:
     assert guess_gateway(parse_address("node1:8080"), "node1", NodeState(host)) == ""
 
 
-def test_suggestions_are_fully_visible(banner: Banner, fake: FakeCluster) -> None:
-    host = "node4.raft.production.example.com.evil.test"
+@pytest.mark.parametrize(
+    ("addresses", "is_simulated", "asks"), [("a", False, True), ("ab", False, False), ("a", True, False)]
+)
+def test_gateway_prompt_needs_real_cluster_and_attempts(
+    qtbot: QtBot, addresses: str, is_simulated: bool, asks: bool
+) -> None:
+    fake = FakeCluster(*(f"http://{host}:8080" for host in addresses))
+    fake.phase("a:8080", Phase.LIVE)
+    status = encode({"type": "status", "data": EXAMPLES["status"], "simulated": is_simulated}).decode()
+    fake.see(Observation("a:8080", 1, fake.now_ns, Kind.FRAME, status))
+    assert offer_of(qtbot, view_of(fake)).isVisible() is asks
+
+
+@pytest.mark.parametrize(("dead_hosts", "asks"), [("b", True), ("bc", False)])
+def test_silent_address_counts_as_one_member(qtbot: QtBot, dead_hosts: str, asks: bool) -> None:
+    fake = FakeCluster("http://a:8080", *(f"http://{host}:8080" for host in dead_hosts))
+    for host in dead_hosts:
+        fake.phase(f"{host}:8080", Phase.BACKOFF, Cause.REFUSED)
+    fake.phase("a:8080", Phase.LIVE)
+    fake.frame("a:8080", "status", EXAMPLES["status"])
+    assert offer_of(qtbot, view_of(fake)).isVisible() is asks
+
+
+def test_guesses_are_added_as_they_were_shown(qtbot: QtBot, offer: GatewayOffer, fake: FakeCluster) -> None:
+    assert "Add the gateways of node2 and node3." in offer.toolTip()
+    dialog = open_dialog(offer)
+
+    add_peer(fake, "evil")
+    offer.refresh()
+
+    with qtbot.waitSignal(offer.accepted) as signal:
+        click(dialog.add)
+    assert signal.args == [SUGGESTIONS]
+
+
+def test_guesses_are_fully_visible(offer: GatewayOffer, fake: FakeCluster) -> None:
+    host = "node4.raft.production.example.com.and.a.long.way.further.on.it.ends.with.evil.test"
     add_peer(fake, host)
-    banner.refresh()
-    field = banner.addresses
+    dialog = open_dialog(offer)
+    field = dialog.fields["node4"]
 
     texts = set()
-    for width in range(2000, 600, -25):
-        banner.resize(width, 40)
+    for width in range(1200, 400, -25):
+        dialog.resize(width, dialog.height())
         field.end(False)
         field.grab()  # the field scrolls to the cursor when it is painted
         assert field.cursorPositionAt(QPoint(0, 10)) == 0
         texts.add(field.text())
 
-    assert {f"{SUGGESTIONS}, http://{host}:8080", SUGGESTIONS} <= texts
-    assert host not in field.text()
+    assert texts == {f"http://{host}:8080", ""}
+    assert dialog.addresses == SUGGESTIONS
 
 
-@pytest.mark.parametrize("text", ["mine:8080", "", SUGGESTIONS])
-def test_typed_text_is_preserved(banner: Banner, fake: FakeCluster, text: str) -> None:
-    fill(banner.addresses, text)
-    leave(banner)
+def test_no_guess_is_scrolled_out_of_view(offer: GatewayOffer, fake: FakeCluster) -> None:
+    fake.frame("gw:8080", "status", EXAMPLES["status"] | {"peers": [f"node{number}" for number in range(2, 60)]})
 
-    add_peer(fake, "evil")
-    banner.refresh()
-    banner.resize(1500, 40)
+    dialog = open_dialog(offer)
 
-    assert banner.addresses.text() == text
+    assert len(dialog.fields) > 1
+    assert all(field.visibleRegion().boundingRect() == field.rect() for field in dialog.fields.values())
 
 
-def test_other_cluster_resets_field(banner: Banner, view: ViewContext) -> None:
-    fill(banner.addresses, "mine:8080")
+@pytest.mark.parametrize("text", ["mine:8080", ""])
+def test_typed_text_is_preserved(offer: GatewayOffer, text: str) -> None:
+    dialog = open_dialog(offer)
+    fill(dialog.fields["node2"], text)
+
+    dialog.resize(900, dialog.height())
+
+    assert dialog.fields["node2"].text() == text
+
+
+def test_other_cluster_closes_the_dialog(offer: GatewayOffer, view: ViewContext) -> None:
+    dialog = open_dialog(offer)
+    assert dialog.isVisible()
 
     show(view, partial_cluster("other:8080").monitor)
 
-    assert banner.addresses.text() == "http://other:8081, http://other:8082"
-
-
-def test_hover_freezes_suggestions(banner: Banner, fake: FakeCluster) -> None:
-    position = banner.add.geometry().center()
-    QApplication.sendEvent(banner.windowHandle(), QEnterEvent(position, position, banner.mapToGlobal(position)))
-    add_peer(fake, "new")
-    banner.refresh()
-    assert banner.addresses.text() == SUGGESTIONS
-
-    leave(banner)
-    banner.refresh()
-    assert banner.addresses.text() == f"{SUGGESTIONS}, http://new:8080"
+    assert not dialog.isVisible()

@@ -36,7 +36,7 @@ from tests.support.fake_demo import FakeDemo
 from tests.support.fakes import FakeCluster, FakeHost, show
 from tests.support.qt.connection_checks import pass_all
 from tests.support.qt.graphs import stack
-from tests.support.qt.steps import choose_cluster_action, wait_for_selection, wait_for_timeline
+from tests.support.qt.steps import add_gateway, choose_cluster_action, wait_for_selection, wait_for_timeline
 from tests.support.qt.user import choose_action, click, fill, press, turn_wheel, wait_for_child
 from tests.support.reducer_driver import STOPPED
 from tests.support.waiting import until
@@ -201,14 +201,11 @@ async def test_added_gateways_are_monitored_and_saved(window: MainWindow, host: 
     fake = follower()
     fake.monitor.config = replace(fake.monitor.config, allows_plain_text=True)
     window.view.navigator.show(host.open(fake))
-    banner = window.panels.banner
-    fill(banner.addresses, "ftp://x")
-    click(banner.add)
-    await until(lambda: "Unsupported scheme" in window.panels.banner.text)
+    dialog = await add_gateway(window, "ftp://x")
+    assert "Unsupported scheme" in dialog.problem.text()
     assert host.configs == []
-    click(banner.dismiss)
-    fill(banner.addresses, "https://10.20.0.12:8443")
-    press(window, "Return")
+    fill(dialog.fields["node-2"], "https://10.20.0.12:8443")
+    click(dialog.add)
     await until(lambda: len(host.configs) == 1)
     assert [str(address) for address in host.configs[0].addresses][1:] == ["https://10.20.0.12:8443"]
 

@@ -36,9 +36,11 @@ async def test_window_is_restored_after_any_steps(
     for _start in range(5):
         async with main_window(host, qapp, settings) as window:
             window.show()
+            show(window.view, live.monitor)  # each cluster has its own graphs
             assert expected in (None, look_of(window))
             for step in rng.choices(steps, k=5):
                 step(window)
+            show(window.view, live.monitor)
             expected = look_of(window)
 
 

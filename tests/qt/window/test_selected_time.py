@@ -20,7 +20,14 @@ from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, START_S, FakeCluster, show
-from tests.support.qt.graphs import ensure_drawn, lane_y, latency_report, legend, pixel_at_time
+from tests.support.qt.graphs import (
+    ensure_drawn,
+    lane_y,
+    latency_report,
+    legend,
+    pixel_at_time,
+    tiles,
+)
 from tests.support.qt.steps import click_event, click_time, wait_for_selection, wait_for_timeline
 from tests.support.qt.user import click, click_link, click_row, fill, press, wait_for_child
 from tests.support.recordings import (
@@ -82,14 +89,12 @@ async def test_panels_show_selected_time_and_dim_on_load(window: MainWindow) -> 
     assert seen(window) == ("Healthy", "Leader", "760")
     dimming = [part.findChildren(QGraphicsOpacityEffect)[0] for part in (panels.header.heading, panels.nodes)]
     assert [effect.isEnabled() for effect in dimming] == [True, True]
-    assert legend(panels.charts)[0][1] == "at 22:13:40"
     assert panels.nodes.height() == height
     await wait_for_selection(window)
     assert seen(window) == ("The cluster was healthy", "Leader", "720")
     assert [effect.isEnabled() for effect in dimming] == [False, False]
     assert "5 ms" in [row[1] for row in legend(panels.charts)]
-    (metric,) = (item for row, item in panels.graph_list.rows.items() if "sessions" in row.key)
-    assert "20" in map(metric.text, range(metric.columnCount()))
+    assert tiles(panels.graph_list)["sessions"].value == "20"
     click(panels.nodes.cards["node1"])
     assert "720" in panels.node.text.plain_text
     click_time(window, START_S + 40)
@@ -148,19 +153,6 @@ async def test_without_journal_history_has_only_graphs(window: MainWindow, fake:
     click_time(window, START_S + 20)
     assert seen(window) == (NOT_RECORDED, NOT_RECORDED, "")
     assert "5 ms" in [row[1] for row in legend(window.panels.charts)]
-
-
-@pytest.mark.slow
-@pytest.mark.usefixtures("minute")
-async def test_legend_names_its_time_in_a_zoomed_range(window: MainWindow) -> None:
-    charts = window.panels.charts
-    assert legend(charts)[0][1] == "now"
-    charts.setFocus()
-    press(window, "+, Shift+Left")
-    assert legend(charts)[0][1].startswith("at 22:1")
-    assert seen(window) == ("Healthy", "Leader", "760")
-    press(window, "Esc")
-    assert legend(charts)[0][1] == "now"
 
 
 @pytest.mark.slow

@@ -1,11 +1,10 @@
 """Two clicks navigate from a spike to its source message, even a day later."""
 
-import time
 from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QLocale, Qt
+from PySide6.QtCore import QLocale
 from PySide6.QtGui import QTextCursor
 from PySide6.QtWidgets import QStyledItemDelegate
 
@@ -16,12 +15,21 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.graphs.time_range import EVERYTHING
 from helios_desktop.qt.inspector.details_page import message_html
-from helios_desktop.qt.style.style_sheet import SMALL
-from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.qt import user
-from tests.support.qt.graphs import NBSP, ensure_drawn, graph, latency_report, legend, pixel_at_time, run, samples
+from tests.support.qt.graphs import (
+    NBSP,
+    ensure_drawn,
+    graph,
+    labels,
+    latency_report,
+    legend,
+    legend_cell,
+    pixel_at_time,
+    run,
+    samples,
+)
 from tests.support.qt.steps import wait_for_timeline
 from tests.support.recordings import advance_cluster, start_recorded_cluster, wait_until_written
 from tests.support.reducer_driver import STOPPED
@@ -73,7 +81,7 @@ async def click_value(window: MainWindow, shown: GraphRow, row: int, column: int
     charts = ensure_drawn(window.panels.charts)
     inspector = window.panels.inspector
     table = charts.labels.tables[charts.graphs.index(shown)]
-    user.click_row(table, table.model().index(row, column))
+    user.click_row(table, legend_cell(table, row, column))
     await until(lambda: inspector._loading is None)
     assert window.panels.side.is_open("inspector")
     return inspector.text.plain_text
@@ -109,10 +117,8 @@ async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_d
     user.point(charts, spike)
     user.click(charts, spike)
     assert charts.pinned_ns == round(SPIKE_S * 4) * NS // 4
-    titles, average, *_others = legend(charts)
-    assert titles[0] == "from node1"
-    assert average[:2] == ["avg", "900 ms"]
-    assert titles[1].replace(NBSP, " ").startswith(time.strftime("%d %b", time.localtime(SPIKE_S)))
+    assert "from node1" in labels(charts)
+    assert legend(charts)[0][:2] == ["avg", "900 ms"]
     timeline.header.chips.choose(RowKind.PERIODIC)
     await wait_for_timeline(window)
     assert min(abs(line.row.at_ns / NS - SPIKE_S) for line in timeline.rows._in_view()) < 0.01
@@ -182,16 +188,6 @@ async def test_message_opens_at_the_value_of_that_peer_and_rpc(window: MainWindo
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("two_days")
-async def test_name_of_the_sender_is_not_cut(window: MainWindow) -> None:
-    charts = window.panels.charts
-    user.click(charts, pixel_at_time(charts, SPIKE_S, round(ensure_drawn(charts).drawn[0].area.center().y())))
-    assert legend(charts)[0][0] == "from node1"
-    header = charts.labels.tables[0].horizontalHeader()
-    assert header.sectionSize(0) >= measure_text("from node1", SMALL)
-
-
-@pytest.mark.slow
 async def test_peak_of_etcd_leads_to_the_metrics_of_its_member(
     window: MainWindow, tmp_path: Path, fake: FakeCluster
 ) -> None:
@@ -202,12 +198,7 @@ async def test_peak_of_etcd_leads_to_the_metrics_of_its_member(
     await until(lambda: not ensure_drawn(charts).is_loading and charts.selection.latency == "wal_fsync")
     for row in range(3):
         fsync_graph = graph(charts, "wal_fsync")
-        name = (
-            charts.labels.tables[charts.graphs.index(fsync_graph)]
-            .model()
-            .index(row, 0)
-            .data(Qt.ItemDataRole.AccessibleTextRole)
-        )
+        name = charts.labels.tables[charts.graphs.index(fsync_graph)].legend.entries[row].line.name
         text = await click_value(window, fsync_graph, row, 3)
         assert window.panels.inspector.origin.text().startswith(f"From {name} at")
         assert "wal_fsync" in text

@@ -63,7 +63,7 @@ async def settle(window: MainWindow) -> None:
 
 def heights(window: MainWindow) -> list[tuple[float, float]]:
     panels = window.panels
-    parts = (panels.header, *panels.nodes.cards.values(), panels.charts, panels.timeline)
+    parts = (panels.header, panels.charts, panels.timeline)
     plots = [(plot.area.top(), plot.area.height()) for plot in panels.charts.drawn]
     return [*plots, *((part.mapTo(window, QPoint()).y(), part.height()) for part in parts)]
 
@@ -87,7 +87,6 @@ async def test_no_state_changes_a_height(least_px: int, window: MainWindow, size
     await settle(window)
     before = heights(window)
     assert before[0][1] >= least_px
-    assert len({card.y() for card in panels.nodes.cards.values()}) == 1
     assert min(panels.splitter.handle(1).size().width(), panels.splitter.handle(1).size().height()) <= 5
     steps: tuple[Callable[[], None], ...] = (
         lambda: cluster.run(30, silent={"node2"}),
@@ -221,3 +220,24 @@ def test_red_stays_red_when_the_last_node_is_lost(dead: int, level: Health) -> N
         cluster.run(40, silent=lost_nodes)
     state = cluster.fake.monitor.state
     assert display_level(state, state.health) is level
+
+
+@pytest.mark.slow
+async def test_unmonitored_node_gets_a_lane_once_it_leads(window: MainWindow) -> None:
+    cluster = PlainCluster(watched=1)
+    cluster.run(20)
+    window.resize(1_280, 800)
+    show(window.view, cluster.fake.monitor)
+    await settle(window)
+    panels = window.panels
+    assert panels.charts.node_lanes == ["node1"]
+    assert panels.nodes.cards["node2"].height() < panels.nodes.cards["node1"].height() / 2
+    assert panels.banner.isHidden()
+    assert panels.timeline.rows.viewport().height() >= 8 * panels.timeline.rows.sizeHintForRow(0)
+
+    status = {"node_id": "node1", "state": "Follower", "leader": "node3", "term": 5, "peers": cluster.nodes}
+    cluster.fake.frame("node1", "status", status | {"commit_index": cluster.count, "last_applied": cluster.count})
+    advance_cluster(cluster.fake, 2, nodes=())
+    await settle(window)
+
+    assert panels.charts.node_lanes == ["node1", "node3"]

@@ -1,6 +1,6 @@
 """Helpers to feed, operate and inspect the graphs panel."""
 
-from PySide6.QtCore import QPoint, Qt
+from PySide6.QtCore import QModelIndex, QPoint, Qt
 from PySide6.QtGui import QTextDocumentFragment
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
@@ -8,6 +8,8 @@ from PySide6.QtWidgets import QApplication
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.timeline.row import Row, RowKind
+from helios_desktop.qt.graphs.graph_list import GraphList, Tile
+from helios_desktop.qt.graphs.legend_table import LegendTable
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.stack import GraphStack
 from tests.support.fakes import NS, START_S, FakeCluster
@@ -65,12 +67,29 @@ def stack(panel: GraphsPanel) -> GraphStack:
     return graph_stack
 
 
-def legend(panel: GraphsPanel) -> list[list[str]]:
-    """Return the first graph's legend as rows of text, starting with the header."""
-    model = ensure_drawn(panel).labels.tables[0].model()
-    columns = range(model.columnCount())
-    rows = [[model.index(row, at).data().replace(NBSP, " ") for at in columns] for row in range(model.rowCount())]
-    return [[model.headerData(at, Qt.Orientation.Horizontal) for at in columns], *rows]
+def legend_cell(table: LegendTable, entry: int, field: int) -> QModelIndex:
+    """Return an entry's cell. The fields are the name, value, median and peak."""
+    return table.model().index(*divmod(4 * entry + field, len(table.legend.widths)))
+
+
+def legend(panel: GraphsPanel, number: int = 0) -> list[list[str]]:
+    """Return the name and value of each entry in a graph's legend, and the median and peak from its tooltip."""
+    table = ensure_drawn(panel).labels.tables[number]
+    entries = []
+    for entry in range(len(table.legend.entries)):
+        name = legend_cell(table, entry, 0)
+        tip = name.data(Qt.ItemDataRole.ToolTipRole)
+        value, *statistics = tip.splitlines()[1].replace(NBSP, " ").split(", ")
+        assert legend_cell(table, entry, 1).data().replace(NBSP, " ") in (value, "")
+        known = dict(statistic.split(" ", 1) for statistic in statistics)
+        entries.append([name.data(), value, known.get("median", ""), known.get("peak", "")])
+    return entries
+
+
+def tiles(graph_list: GraphList) -> dict[str, Tile]:
+    """Return the tiles that have been in view, by title."""
+    contents = {row.title: item.data(Qt.ItemDataRole.UserRole) for row, item in graph_list.rows.items()}
+    return {title: tile for title, tile in contents.items() if tile is not None}
 
 
 def reading(panel: GraphsPanel, key: str = "latency") -> tuple[str, str]:
@@ -78,14 +97,14 @@ def reading(panel: GraphsPanel, key: str = "latency") -> tuple[str, str]:
     return graph_reading.value.replace(NBSP, " "), " ".join(graph_reading.detail.split())
 
 
-def pixel_at_time(panel: GraphsPanel, at_s: float, y: int = 80) -> QPoint:
+def pixel_at_time(panel: GraphsPanel, at_s: float, y: int = 120) -> QPoint:
     """Return the pixel position of a timestamp in the first graph."""
     start_ns, end_ns = ensure_drawn(panel).visible_ns()
     area = panel.drawn[0].area
     return QPoint(round(area.left() + (at_s * NS - start_ns) / (end_ns - start_ns) * area.width()), y)
 
 
-def drag(panel: GraphsPanel, first_s: float, last_s: float, y: int = 80) -> None:
+def drag(panel: GraphsPanel, first_s: float, last_s: float, y: int = 120) -> None:
     window = panel.window().windowHandle()
     first = pixel_at_time(panel, first_s, y)
     last = pixel_at_time(panel, last_s, y)

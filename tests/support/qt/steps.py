@@ -5,7 +5,9 @@ from PySide6.QtWidgets import QApplication, QMenu
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.navigation.navigator import LOADING
 from helios_desktop.qt.timeline.panel import TimelinePanel
+from helios_desktop.qt.window.gateway_offer import GatewayDialog
 from helios_desktop.qt.window.main_window import MainWindow
+from tests.support.qt import user
 from tests.support.qt.graphs import ensure_drawn, pixel_at_time
 from tests.support.qt.user import choose, click, click_row, point
 from tests.support.waiting import until
@@ -55,3 +57,16 @@ def choose_cluster_action(window: MainWindow, row: int, title: str) -> None:
     menu = QApplication.activePopupWidget()
     assert isinstance(menu, QMenu)
     choose(menu, title)
+
+
+async def add_gateway(window: MainWindow, address: str) -> GatewayDialog:
+    """Enter only `address` in the *Add addresses* dialog, and press Return."""
+    await until(window.panels.gateway_offer.isVisible)
+    user.click(window.panels.gateway_offer)
+    dialog = await user.wait_for_child(window, GatewayDialog)
+    first, *others = dialog.fields.values()
+    for field in others:
+        field.clear()
+    user.fill(first, address)
+    user.press(first, "Return")
+    return dialog

@@ -42,6 +42,7 @@ from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_desktop.qt.window.banner import Banner
+from helios_desktop.qt.window.gateway_offer import GatewayDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_system.tasks import Tasks
 from tests.support.qt.connection_checks import add_results
@@ -106,6 +107,13 @@ def _opened(action: str, kind: type[QWidget]) -> Find:
         return await stage.find(kind)
 
     return find
+
+
+async def _gateways(stage: Stage) -> QWidget:
+    view = stage.window.view
+    dialog = GatewayDialog(stage.window, {node: f"https://{node}:8443" for node in view.latest.members}, view.names)
+    dialog.open()
+    return dialog
 
 
 async def _compare(stage: Stage) -> QWidget:
@@ -263,6 +271,7 @@ SHOWN: Final = (
     ),
     Panel(DIALOGS, "Opening the recording", ProgressDialog, _reading, frozenset({"empty"})),
     Panel(DIALOGS, "Password", PasswordDialog, _asked(_PASSWORD), frozenset({"live"})),
+    Panel(DIALOGS, "Add addresses", GatewayDialog, _gateways, frozenset({"live", "long"})),
     Panel(DIALOGS, "Compare data", CompareDialog, _compare, frozenset({"live"})),
     Panel(DIALOGS, "Settings", SettingsDialog, _opened("settings.show", SettingsDialog), frozenset({"live"})),
     Panel(DIALOGS, "Shortcuts", ShortcutsDialog, _opened("shortcuts.show", ShortcutsDialog), frozenset({"live"})),
