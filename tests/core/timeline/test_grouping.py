@@ -182,7 +182,7 @@ def test_topic_turned_off_and_on_is_one_group_of_two_rows(tmp_path: Path) -> Non
             driver.beat()
 
     def switches(rows: list[Row]) -> list[tuple[str, str, list[str]]]:
-        groups = group_repeats([row for row in rows if row.type == "subscription"], UTC)
+        groups = group_repeats([row for row in rows if row.type == "subscription"], UTC, is_expandable=True)
         return [
             (row.subject, plain_numbers(row.duration), [inner.subject for inner in own[:-1]]) for row, own in groups
         ]
@@ -194,6 +194,7 @@ def test_topic_turned_off_and_on_is_one_group_of_two_rows(tmp_path: Path) -> Non
         ("Subscription turned off: Latency.", "10 s", ["Subscription turned on: Latency."]),
         ("Subscription turned off: Uptime.", "20 s", ["Subscription turned on: Uptime."]),
     ]
+    assert len(group_repeats(rows, UTC)) == len(rows), "Markdown and reports list both events"
     with recorded_timeline(driver.observations, tmp_path / "journal") as timeline:
         assert switches(rows_of(timeline))[1:] == ended
 
