@@ -6,14 +6,15 @@ from functools import partial
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint_recovery import with_repair
+from helios_desktop.core.cluster.health.monitor_stalls import loses_connections
 from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.cluster.history.sampling import add_samples
 from helios_desktop.core.cluster.history.series_store import SeriesStore
-from helios_desktop.core.cluster.reducer import apply_observation
+from helios_desktop.core.cluster.reducer import apply_observation, fall_asleep
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, RecordedObservation
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.observation import Observation, tick
 from helios_protocol.timestamps import EpochNs
 
 Listener = Callable[[Observation, tuple[Event, ...]], None]
@@ -89,6 +90,9 @@ class ClusterProjection:
 
     def _apply_to(self, state: ClusterState, observation: Observation, stored: StoredEvents) -> RecordedObservation:
         after, events = apply_as_recorded(state, observation, stored)
+        if loses_connections(state, observation.received_ns):
+            asleep, _events = fall_asleep(state)
+            add_samples(self.series, state, asleep, tick(state.now_ns))
         add_samples(self.series, state, after, observation)
         self.state = after
         event_numbers = self.log.extend(events)

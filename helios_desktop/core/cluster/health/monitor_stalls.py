@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import MAX_SPANS, STALE_AFTER_NS, ClusterState, NoDataSpan
+from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, NoDataSpan
 from helios_protocol.timestamps import NS, EpochNs
 
 _LATE_NS: Final = NS + NS // 8
@@ -37,22 +37,20 @@ def track_stalls(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> Clus
         now_ns: When the observation was received.
         is_tick: Whether the observation is a tick of the monitor's one-second timer.
     """
-    last_ns = state.now_ns
     state = replace(state, now_ns=now_ns)
     if state.last_tick is None or now_ns - state.last_tick.received_ns <= _LATE_NS:
         return state
 
     tick_ns = state.last_tick.received_ns
     state = replace(state, late_ns=now_ns)
-    if is_tick:
-        return replace(state, last_sleep=NoDataSpan(tick_ns, now_ns)) if now_ns - tick_ns > _ASLEEP_NS else state
-
-    # After a suspend, a new status may arrive before any tick has marked the previous status as stale.
-    spans = state.blind_spans
-    has_no_data = bool(spans) and spans[-1].until_ns is None
-    if now_ns - last_ns > STALE_AFTER_NS and not has_no_data:
-        return replace(state, blind_spans=(*spans[1 - MAX_SPANS :], NoDataSpan(last_ns)))
+    if is_tick and now_ns - tick_ns > _ASLEEP_NS:
+        return replace(state, last_sleep=NoDataSpan(tick_ns, now_ns))
     return state
+
+
+def loses_connections(state: ClusterState, now_ns: EpochNs) -> bool:
+    """Return whether nothing, not even a tick, was observed before `now_ns` for so long that every status expired."""
+    return state.last_tick is not None and now_ns - state.now_ns > STALE_AFTER_NS and not state.is_disconnected
 
 
 def stall_warning(state: ClusterState) -> str:

@@ -174,24 +174,29 @@ class Connection:
         """Register a frame from the WebSocket identified by `epoch`, and return whether to process it.
 
         Call this for every frame. Accepted frames reset the receive timeout; frames from superseded or abandoned
-        sockets are rejected. `now_ns` must come from the same clock as in `step`.
+        sockets are rejected, as are those after a suspend.
+        `now_ns` must come from the same clock as in `step`.
         """
         socket = self._socket
         if socket is None or socket.epoch != epoch or socket.is_unwanted:
             return False
-        socket.on_frame(now_ns)
-        return True
+        socket.on_activity(now_ns)
+        if not socket.has_slept:
+            socket.on_frame(now_ns)
+        return not socket.has_slept
 
     def accept_bytes(self, size: int, now_ns: int) -> bool:
-        """Record that `size` bytes arrived on the WebSocket, and return whether the connection has become slow.
+        """Record that `size` bytes arrived on the WebSocket, and return whether the caller must call `step` now.
 
-        A connection is slow if bytes are arriving, but no message has been completed for `SLOW_S`. If the result is
-        True, the caller must call `step` to report the problem.
+        That is the case after a suspend, and once bytes keep arriving without completing a message for `SLOW_S`.
         """
-        if self._socket is None:
+        socket = self._socket
+        if socket is None:
             return False
-        self._socket.on_bytes(size, now_ns)
-        return self._socket.is_slow and self.phase is Phase.LIVE and self._reason != _SLOW
+        socket.on_activity(now_ns)
+        socket.on_bytes(size, now_ns)
+        has_become_slow = socket.is_slow and self.phase is Phase.LIVE and self._reason != _SLOW
+        return has_become_slow or (socket.has_slept and socket.is_usable)
 
     def is_current(self, epoch: int) -> bool:
         """Return whether the WebSocket identified by `epoch` is still in use."""
@@ -369,7 +374,7 @@ class Connection:
             self._socket_retry_ns = now_ns + _ns(SOCKET_RETRY_S)
         elif socket.opened_ns is None and failure.cause in MAY_BE_PROXY and self._tokens.token:
             self._socket_failure = failure
-        elif socket.resumed_ns is not None and not needs_user(failure.cause, has_worked=True):
+        elif socket.has_slept and not needs_user(failure.cause, has_worked=True):
             self._handle_failure(Failure(Cause.SLEPT, failure.detail), now_ns)
         else:
             self._handle_failure(failure, now_ns)

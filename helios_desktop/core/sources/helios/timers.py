@@ -26,16 +26,10 @@ SLOW_S: Final = 6.5
 
 Applies only while bytes are still arriving. On a healthy connection, a status message arrives within this time.
 """
-BUFFERED_S: Final = 2.0
-"""Time after waking from a system suspend during which frames do not confirm that the connection is alive.
-
-Such frames may be old data from a buffer.
-"""
 
 _RECEIVE_TIMEOUT_NS: Final = int(RECEIVE_TIMEOUT_S * NS)
 _MIN_SOCKET_AGE_NS: Final = int(MIN_SOCKET_AGE_S * NS)
 _SUSPENDED_NS: Final = int(SUSPENDED_S * NS)
-_BUFFERED_NS: Final = int(BUFFERED_S * NS)
 _CONTROL_BYTES: Final = 256
 """Number of bytes that a partial message must exceed before it resets the receive timeout.
 
@@ -87,8 +81,7 @@ class SocketLiveness:
         is_closing: Whether a close has been requested.
         ping_ns: Time of the next ping. Initially 0, so the first ping is due immediately.
         is_slow: Whether a message is arriving so slowly that a status is overdue.
-        resumed_ns: Time at which the system last woke from a suspend. None if there was no suspend, or if a frame has
-            since confirmed that the connection is alive.
+        has_slept: Whether the system was suspended while the socket was open. Its buffered frames are then outdated.
     """
 
     epoch: int
@@ -98,7 +91,7 @@ class SocketLiveness:
     is_closing: bool = False
     ping_ns: int = 0
     is_slow: bool = False
-    resumed_ns: int | None = None
+    has_slept: bool = False
     _last_frame_ns: int = 0
     _last_data_ns: int = 0
     _partial_bytes: int = 0
@@ -114,11 +107,10 @@ class SocketLiveness:
     def on_activity(self, now_ns: EpochNs) -> None:
         """Record that the process is running, and detect a system suspend.
 
-        Call this whenever `Connection` handles an input. A long gap between calls (`SUSPENDED_S`) counts as a suspend,
-        and `now_ns` is recorded as the resume time.
+        Call this whenever `Connection` handles an input. A long gap between calls (`SUSPENDED_S`) counts as a suspend.
         """
         if self.opened_ns is not None and now_ns - self._last_activity_ns >= _SUSPENDED_NS:
-            self.resumed_ns = now_ns
+            self.has_slept = True
         self._last_activity_ns = now_ns
 
     def on_bytes(self, size: int, now_ns: EpochNs) -> None:
@@ -129,25 +121,22 @@ class SocketLiveness:
         """
         if self._partial_bytes > _CONTROL_BYTES:
             self._last_data_ns = now_ns
-            self.is_slow = now_ns - max(self._last_frame_ns, self.resumed_ns or 0) > SLOW_S * NS
+            self.is_slow = now_ns - self._last_frame_ns > SLOW_S * NS
         self._partial_bytes += size
 
     def on_frame(self, now_ns: EpochNs) -> None:
         """Record that a frame arrived at `now_ns`, and restart the receive timeout."""
-        self.on_activity(now_ns)
         self._last_frame_ns = now_ns
         self._last_data_ns = now_ns
         self._partial_bytes = 0
         self.is_slow = False
-        if self.resumed_ns is not None and now_ns - self.resumed_ns >= _BUFFERED_NS:
-            self.resumed_ns = None
 
     def timeout_cause(self, now_ns: EpochNs) -> Cause | None:
         """Return the likely cause of a receive timeout, or None if the socket has not timed out."""
+        if self.has_slept:
+            return Cause.SLEPT
         if now_ns - self._last_data_ns < _RECEIVE_TIMEOUT_NS:
             return None
-        if self.resumed_ns is not None:
-            return Cause.SLEPT
         return Cause.SILENT if self.has_message else Cause.HUB_NOT_RUNNING
 
     @property

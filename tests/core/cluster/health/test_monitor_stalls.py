@@ -3,8 +3,14 @@
 import pytest
 
 from helios_desktop.core.alerts.conditions import find_conditions
+from helios_desktop.core.cluster.history.roles import role_intervals
+from helios_desktop.core.graphs.samples import value_at
+from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.member_report import Role
 from helios_protocol.timestamps import NS
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
+from tests.support.fakes import FakeCluster
+from tests.support.recordings import advance_cluster
 
 
 @pytest.mark.slow
@@ -48,7 +54,7 @@ def test_late_ticks_do_not_mark_members_missing() -> None:
 def test_suspend_detected_when_status_precedes_tick() -> None:
     cluster = FakeEtcdCluster()
     cluster.fast_forward(62)
-    assert [((span.until_ns or 0) - span.since_ns) // NS for span in cluster.state.blind_spans] == [60]
+    assert [((span.until_ns or 0) - span.since_ns) // NS for span in cluster.state.blind_spans] == [61]
 
 
 @pytest.mark.slow
@@ -63,3 +69,35 @@ def test_suspend_with_writes_does_not_extend_outage(before: str, after: str) -> 
         cluster.load.index += 100
     assert len(cluster.state.outages) == [before, after].count("")
     assert all(5 * NS <= outage.shortest_ns <= 9 * NS for outage in cluster.state.outages)
+
+
+@pytest.mark.parametrize("is_tick_first", [True, False])
+@pytest.mark.parametrize(("pause_s", "is_sleep"), [(4, False), (9, False), (13, True), (7_200, True)])
+def test_sleep_ends_lines_lanes_and_the_healthy_time(pause_s: int, is_sleep: bool, is_tick_first: bool) -> None:
+    fake = FakeCluster()
+    fake.go_live()
+
+    def report(seconds: int) -> None:
+        for _second in range(seconds):
+            stats = {"count": 9, "avg_value_ms": 2.0, "min_value_ms": 1.0, "max_value_ms": 3.0}
+            advance_cluster(fake, 1)
+            fake.frame("node1", "latency", {"aggregated": {"append_entries": stats}})
+            fake.frame("node1", "custom_metrics", {"queue": {"type": "gauge", "value": 3}})
+
+    report(30)
+    middle_s = fake.now_s + pause_s / 2
+    fake.now_s += pause_s
+    if is_tick_first:
+        fake.tick()
+    report(20)
+
+    state = fake.monitor.state
+    assert state.health.level is Health.HEALTHY
+    assert ((state.health.since_ns or 0) > middle_s * NS) is is_sleep
+    roles = role_intervals(state.role_spans["node2"], state.now_ns)
+    assert (
+        any(role.role is Role.FOLLOWER and role.since_ns < middle_s * NS < role.until_ns for role in roles) != is_sleep
+    )
+    lasting = [series for key, series in fake.monitor.series.items() if key.kind == "gauge" or key.stat == "avg"]
+    assert len(lasting) >= 2
+    assert [value_at(series, middle_s) is None for series in lasting] == [is_sleep] * len(lasting)

@@ -4,7 +4,7 @@ import pytest
 
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.helios.effects import CloseSocket, FirstFrame, Send, SocketOpened, Wake
-from helios_desktop.core.sources.helios.timers import BUFFERED_S, PING_INTERVAL_S, RECEIVE_TIMEOUT_S, SUSPENDED_S
+from helios_desktop.core.sources.helios.timers import PING_INTERVAL_S, RECEIVE_TIMEOUT_S, SUSPENDED_S
 from helios_desktop.core.sources.net.retry import FIRST_BACKOFF_S
 from helios_protocol.subscription import PING_FRAME
 from helios_protocol.timestamps import NS
@@ -117,31 +117,14 @@ def test_suspension_is_retried_soon_and_is_not_a_failed_attempt() -> None:
         assert FIRST_BACKOFF_S <= (driver.last.retry_at_ns - driver.now_ns) / NS <= 2
 
 
-def test_buffered_frames_keep_the_socket_after_a_suspension() -> None:
+def test_buffered_frames_are_outdated_after_a_suspension() -> None:
     driver = live(token="given")
     driver.now_ns += int(SUSPENDED_S * NS)
-    assert driver.connection.accept_frame(1, driver.now_ns)
-    assert driver.give(Wake()) == [Send(1, PING_FRAME)]
-    assert driver.connection.phase is Phase.LIVE
 
-
-def test_timeout_after_buffered_frames_blames_suspension() -> None:
-    driver = live(token="given")
-    driver.now_ns += 3600 * NS
-    assert driver.connection.accept_frame(1, driver.now_ns)
-    while driver.connection.phase is Phase.LIVE:
-        driver.wake()
+    assert driver.connection.accept_bytes(100, driver.now_ns)
+    assert not driver.connection.accept_frame(1, driver.now_ns)
+    assert driver.give(Wake()) == [CloseSocket(1)]
     assert driver.last.cause is Cause.SLEPT
-
-
-def test_later_timeout_is_not_caused_by_an_earlier_suspension() -> None:
-    driver = live(token="given")
-    for pause_s in (3600, BUFFERED_S):
-        driver.now_ns += int(pause_s * NS)
-        assert driver.connection.accept_frame(1, driver.now_ns)
-    while driver.connection.phase is Phase.LIVE:
-        driver.wake()
-    assert driver.last.cause is Cause.SILENT
 
 
 @pytest.mark.parametrize("cause", [Cause.SERVER_CLOSED, Cause.TLS])

@@ -143,7 +143,7 @@ async def test_buffered_frames_are_read_before_timeout(
         await watcher.until(lambda: PONG in watcher.texts(Kind.FRAME))
         # In one turn of the event loop, a frame is in transit, the clock advances, and the session's sleep ends.
         transports[0].write(text_frame(b'{"type":"waited"}', opcode=1, is_final=True))
-        watcher.jumped_ns += 60_000_000_000
+        watcher.jumped_ns += 13_000_000_000  # beyond the receive timeout, but too short for a suspend
         loop = asyncio.get_running_loop()
         until_s = loop.time() + 2 * nap_s
         while loop.time() < until_s:
