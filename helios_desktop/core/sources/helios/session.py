@@ -57,6 +57,7 @@ from helios_desktop.core.sources.helios.effects import (
 from helios_desktop.core.sources.helios.handover import MAX_WAITING_BYTES, Handover
 from helios_desktop.core.sources.helios.rest import calls_for, token_expiry_s
 from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S, RECEIVE_TIMEOUT_S
+from helios_desktop.core.sources.helios.topic_filter import TopicFilter
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.source import SessionOptions
@@ -112,6 +113,7 @@ class LiveSocket:
         is_relay: Whether the server is a relay, which forwards its own observations of a cluster.
         has_message: Whether a message has been received.
         last_text: The last message forwarded to the monitor, or "". Provides the position to resume from.
+        topic_filter: Drops the messages of topics that are turned off.
         renewal: Task that opens and reads `successor`, or None if no renewal is in progress.
         successor: The socket that will replace `ws`, or None.
         is_ready: Set while `successor` is open and has delivered a message.
@@ -126,6 +128,7 @@ class LiveSocket:
     is_relay: bool = False
     has_message: bool = False
     last_text: str = ""
+    topic_filter: TopicFilter = field(default_factory=TopicFilter)
     renewal: asyncio.Task[None] | None = None
     successor: aiohttp.ClientWebSocketResponse | None = None
     is_ready: asyncio.Event = field(default_factory=asyncio.Event)
@@ -580,10 +583,12 @@ class HeliosSession:
     def _forward(self, socket: LiveSocket, text: str, at_ns: int) -> None:
         if socket.is_relay:
             self._options.on_relayed(text)
-        else:
+        elif (kept := socket.topic_filter.apply(text, self._connection.topics)) is not None:
             self._on_observation(
-                Observation(observer=self._name, epoch=socket.epoch, received_ns=at_ns, kind=Kind.FRAME, text=text)
+                Observation(observer=self._name, epoch=socket.epoch, received_ns=at_ns, kind=Kind.FRAME, text=kept)
             )
+        else:
+            return  # the stream must resume after the last kept message
         socket.last_text = text
 
     async def _read_socket(self, socket: LiveSocket, gateway: GatewayClient) -> Failure:
