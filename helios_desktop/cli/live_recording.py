@@ -11,7 +11,7 @@ from typing import Final, TextIO
 
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode
 from helios_desktop.cli.live_cluster import LiveCluster, MonitorRunner
-from helios_desktop.cli.output import ProgressLine, print_message
+from helios_desktop.cli.output import ProgressLine, print_message, unblocked
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
@@ -141,25 +141,26 @@ async def record_live(
     """
     appender = await create_recording(path, cluster.config, cluster.now_ns(), hint)
     monitor = cluster.make_monitor(appender)
-    progress = _RecordingProgress(appender, cluster.now_ns, err)
-    duration = "until Ctrl-C" if for_s is None else f"for {amount_text(for_s, 's')}, or until Ctrl-C"
-    connected = f"connected; recording {duration}"
-    runner = MonitorRunner(
-        monitor,
-        progress.print_message,
-        on_connected=lambda: progress.print_message(connected),
-        retries_new_addresses=retries_new_addresses,
-    )
+    with unblocked(err) as free_err:
+        progress = _RecordingProgress(appender, cluster.now_ns, free_err)
+        duration = "until Ctrl-C" if for_s is None else f"for {amount_text(for_s, 's')}, or until Ctrl-C"
+        connected = f"connected; recording {duration}"
+        runner = MonitorRunner(
+            monitor,
+            progress.print_message,
+            on_connected=lambda: progress.print_message(connected),
+            retries_new_addresses=retries_new_addresses,
+        )
 
-    display = Tasks()  # a failure in the progress display must not stop the recording
-    display.start(progress.run(), "progress")
-    try:
-        result = await runner.run(for_s, progress.count)
-    finally:
-        await display.close()
-        progress.line.clear()
-        lost = await monitor.close_recording()
-        remove_lock(path)
+        display = Tasks()  # a failure in the progress display must not stop the recording
+        display.start(progress.run(), "progress")
+        try:
+            result = await runner.run(for_s, progress.count)
+        finally:
+            await display.close()
+            progress.line.clear()
+            lost = await monitor.close_recording()
+            remove_lock(path)
 
     if result.error is not None and not runner.has_seen_outage:
         remove(path)

@@ -4,8 +4,9 @@ import asyncio
 import json
 import os
 import sys
-from collections.abc import Callable, Iterable
-from typing import Final, TextIO, TypeVar
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from typing import Final, TextIO, TypeVar, cast
 
 import msgspec
 
@@ -16,9 +17,10 @@ from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.model.event_filter import PatternError
 from helios_desktop.core.system.atomic_file import ExportError
 from helios_desktop.core.system.command_line import OutputError, is_utf_8, write_output
-from helios_desktop.core.system.terminal import escaped, unescaped
+from helios_desktop.core.system.terminal import EscapingStream, escaped, unescaped
 from helios_desktop.core.system.threads import Progress, run_with_progress
 from helios_desktop.core.text.formatting import plain_numbers, share_text
+from helios_system.streams import BackgroundStream
 
 T = TypeVar("T")
 
@@ -48,12 +50,28 @@ class Output:
 
     def flush(self) -> None:
         """Write the buffered lines immediately."""
-        if self._is_closed or not self._lines:
+        if self._is_closed:
             return
         lines, self._lines = self._lines, []
         if (result := _write(self.stream, lines)) is not None:
             self._is_closed = True
             self._on_closed(result)
+
+
+@contextmanager
+def unblocked(stream: TextIO) -> Iterator[TextIO]:
+    """Yield a version of `stream` whose writes never block. Leaving the block waits until all text is written."""
+    background = BackgroundStream(unescaped(stream))
+    try:
+        yield cast("TextIO", EscapingStream(cast("TextIO", background)))
+    finally:
+        background.drain()
+
+
+def is_blocked(stream: TextIO) -> bool:
+    """Return whether a stream from `unblocked` is still waiting to write earlier text."""
+    background = unescaped(stream)
+    return isinstance(background, BackgroundStream) and background.is_blocked
 
 
 def write_all(stream: TextIO, lines: Iterable[str]) -> None:
@@ -115,7 +133,7 @@ class ProgressLine:
 
     def show(self, text: str) -> None:
         """Replace the progress line with `text`."""
-        if self._is_terminal and text != self._shown:
+        if self._is_terminal and text != self._shown and not is_blocked(self._stream):
             self._shown = text
             self._stream.write(CLEAR_LINE + escaped(text))
             self._stream.flush()

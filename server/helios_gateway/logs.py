@@ -2,6 +2,7 @@
 
 import json
 import logging
+import sys
 import time
 from typing import Any, Final
 
@@ -10,6 +11,7 @@ from aiohttp.abc import AbstractAccessLogger
 from aiohttp.http_exceptions import HttpProcessingError
 
 from helios_system.log_levels import NOTICE
+from helios_system.streams import BackgroundStream
 
 REQUEST_LOG: Final = logging.getLogger("helios_gateway.requests")
 """Logger that aiohttp uses for failed requests."""
@@ -28,19 +30,24 @@ def configure(level: str, form: str) -> None:
         form: "text", or "json" for one object per line.
     """
     reset()
-    handler = logging.StreamHandler()
+    handler = logging.StreamHandler(BackgroundStream(sys.stderr, _report_dropped))
     handler.setFormatter(JsonLines() if form == "json" else TextLines())
     root = logging.getLogger()
     root.addHandler(handler)
     root.setLevel(NOTICE if level == "notice" else level.upper())
 
 
+def _report_dropped(count: int) -> None:
+    logging.getLogger(__name__).warning("%d log lines were dropped, because standard error was blocked", count)
+
+
 def reset() -> None:
-    """Remove the gateway's handler from the root logger, and reset the level to WARNING."""
+    """Remove the gateway's handler from the root logger, wait for its output, and reset the level to WARNING."""
     root = logging.getLogger()
     for handler in root.handlers[:]:
-        if isinstance(handler.formatter, TextLines | JsonLines):
+        if isinstance(handler, logging.StreamHandler) and isinstance(handler.stream, BackgroundStream):
             root.removeHandler(handler)
+            handler.stream.drain()
     root.setLevel(logging.WARNING)
 
 

@@ -1,6 +1,7 @@
 """`helios-desktop SOURCE` without a display."""
 
 import asyncio
+import json
 import re
 import signal
 import time
@@ -15,13 +16,15 @@ from helios_desktop.cli.source_options import ResolvedSource, open_cluster_confi
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.model.health import Writes
-from helios_desktop.core.model.observation import Observation, Phase, tick
+from helios_desktop.core.model.observation import Kind, Observation, Phase, tick
 from helios_desktop.core.monitor.journaling import Journaling
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
+from helios_system import streams
 from helios_system.tasks import in_background
 from tests.support.etcd.captures import observations
 from tests.support.etcd.fake_cluster import idle_cluster, without_metrics
-from tests.support.scripted_monitor import START_NS, STATUS, OutputStream, monitor_of, phase
+from tests.support.held_stream import HeldStream
+from tests.support.scripted_monitor import OBSERVER, START_NS, STATUS, OutputStream, monitor_of, phase
 from tests.support.spec_server import PASSWORD, USERNAME, spec_server
 from tests.support.waiting import until
 
@@ -64,6 +67,35 @@ async def test_client_pause_prints_nothing_to_pipe() -> None:
         cluster.run(10)
     text = await overview_of(*cluster.observations)
     assert text.count("Healthy\n") <= 2  # before and after the first write
+
+
+async def test_held_output_stops_nothing_and_then_gets_the_newest_state(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(streams, "BLOCKED_AFTER_S", 0)
+    monitor = monitor_of(phase(Phase.LIVE), STATUS, tick(START_NS + 1))
+    out = HeldStream()
+    err = HeldStream()
+
+    def report(term: int) -> None:
+        status = json.loads(STATUS)
+        status["data"]["term"] = term
+        status["data"]["state"] = "Leader" if term % 2 else "Candidate"
+        monitor.apply(Observation(OBSERVER, 1, START_NS + term, Kind.FRAME, json.dumps(status)))
+        monitor.apply(tick(START_NS + term))
+
+    def has_caught_up() -> bool:
+        monitor.apply(tick(START_NS + 10))
+        return out.getvalue().count("as of") > 1
+
+    async with in_background(show_overview(monitor, out=out, err=err), "overview"):
+        await until(out.is_waiting.is_set)
+        for term in (6, 7, 8):
+            report(term)
+        assert monitor.state.term == 8
+        out.released.set()
+        err.released.set()
+        await until(has_caught_up)
+
+    assert re.findall(r"node1 +(?:Leader|Candidate) +(\d+) ", out.getvalue()) == ["5", "8"]
 
 
 async def test_overview_shows_problem_of_participating_member() -> None:
@@ -119,13 +151,15 @@ async def test_history_in_use_is_taken_over(
 
 
 @pytest.mark.slow
-async def test_unwritable_history_warns_once(
+async def test_unwritable_history_warns_once_and_says_when_it_resumes(
     source: ResolvedSource, tmp_path: Path, out: OutputStream, err: OutputStream
 ) -> None:
     (tmp_path / "journals").touch()
 
     async with in_background(watch_cluster(source, out=out, err=err), "overview"):
         await until(lambda: "Leader" in out.getvalue())
+        (tmp_path / "journals").unlink()
+        await until(lambda: "has resumed" in err.getvalue())
 
     assert err.getvalue().count("cannot write") == 1
     assert all(line.startswith("helios-desktop: ") for line in err.getvalue().splitlines())
