@@ -60,7 +60,7 @@ def resolve_and_report(given: Instant, first_ns: int, last_ns: int, zone: tzinfo
     If the user gave no time zone, report the assumed date and zone on stderr.
     """
     at_ns = resolve(given, first_ns, last_ns, zone)
-    if isinstance(given, TimeOfDay | DateAndTime):
+    if isinstance(given, DateAndTime) or (isinstance(given, TimeOfDay) and given.zone is None):
         name = "local time" if zone is None else zone
         print_message(sys.stderr, f"reading {time_text(at_ns, zone)} as {name}: {log_time_text(at_ns, zone)}")
     return at_ns

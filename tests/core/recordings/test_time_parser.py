@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.recordings.time_parser import (
     BeforeEnd,
     TimeOfDay,
@@ -17,6 +18,7 @@ from helios_desktop.core.recordings.time_parser import (
     parse_span,
     resolve,
 )
+from helios_desktop.core.timeline.filter_syntax import FilterTextError, parse_filter
 from helios_protocol.timestamps import NS
 from tests.support.systems import sets_time_zone
 
@@ -136,3 +138,59 @@ def test_repeated_dst_hour_is_ambiguous(zone: ZoneInfo | None) -> None:
     assert resolve(TimeOfDay(2, 30), second + hour, second + 2 * hour, zone) == first
     after_dst_gap = at("2026-03-29T03:30:00+02:00")
     assert resolve(TimeOfDay(2, 30), after_dst_gap - hour, after_dst_gap + hour, zone) == after_dst_gap
+
+
+@pytest.mark.parametrize(
+    ("text", "utc"),
+    [
+        ("1705363200", "2024-01-16T00:00:00"),
+        ("1705363200250", "2024-01-16T00:00:00.250"),
+        ("1705363200.5", "2024-01-16T00:00:00.500"),
+        ("600", "2024-01-16T00:10:00"),
+        ("8m", "2024-01-16T00:12:00"),
+        ("8 min ago", "2024-01-16T00:12:00"),
+        ("1 hour 30 minutes ago", "2024-01-15T22:50:00"),
+        ("2024-01-15 19:00:00 -0500", "2024-01-16T00:00:00"),
+        ("2024-01-15 19:00:00.25 -0500 EST", "2024-01-16T00:00:00.250"),
+        ("2024-01-16 00:00:00 +0000 UTC", "2024-01-16T00:00:00"),
+        ("2024/01/16 05:30 UTC+05:30", "2024-01-16T00:00:00"),
+        ("2024-01-16 01:00:00,125 +01", "2024-01-16T00:00:00.125"),
+        ("2024-01-16 0:05", "2024-01-16T00:05:00"),
+        ("00:05:00.75", "2024-01-16T00:05:00.750"),
+        ("19:05 -0500", "2024-01-16T00:05:00"),
+    ],
+)
+def test_pasted_time_is_read_alike_alone_and_in_a_filter(text: str, utc: str) -> None:
+    expected_ns = round(datetime.fromisoformat(f"{utc}Z").timestamp() * 1_000) * 1_000_000
+
+    assert resolve(parse_instant(text), FIRST, LAST, UTC) == expected_ns
+    assert parse_filter(f"since:{text} disk", (FIRST, LAST)) == EventFilter(since_ns=expected_ns, text="disk")
+
+
+@pytest.mark.parametrize(
+    ("text", "hint"),
+    [
+        ("2024-01-15 19:00:00 CST", "“CST” is ambiguous"),
+        ("19:00 IST", "“IST” is ambiguous"),
+        ("2024-01-15 07:00:00 PM", "24-hour clock"),
+        ("170536320025", "10 digits"),
+        ("1705363200000000", "10 digits"),
+        ("2024-01-15 19:00 +2500", "Invalid time"),
+        ("15 Jan", "Invalid time"),
+        ("3 weeks ago", "Invalid time"),
+    ],
+)
+def test_time_that_could_be_misread_is_refused(text: str, hint: str) -> None:
+    with pytest.raises(TimeParseError, match=hint):
+        parse_instant(text)
+    with pytest.raises(FilterTextError, match=hint):
+        parse_filter(f"since:{text} disk", (FIRST, LAST))
+
+
+@pytest.mark.parametrize("time_text", ["00:05", "8m", "600", "2024-01-16"])
+@pytest.mark.parametrize("words", ["5 entries", "WAL", "snapshot", "disk", "m2", "-snapshot", "node:n1"])
+def test_words_after_a_time_stay_in_the_filter(time_text: str, words: str) -> None:
+    def parse(text: str) -> EventFilter:
+        return parse_filter(text, (FIRST, LAST))
+
+    assert parse(f"since:{time_text} {words}") == parse(f"{words} since:{time_text}")
