@@ -80,7 +80,7 @@ class PaletteModel(QAbstractListModel):
     def search(self, query: str, query_entries: Iterable[PaletteEntry] = ()) -> None:
         """Filter the list by `query`.
 
-        `query_entries` are extra entries generated from the query, such as a time to jump to. They are listed first.
+        `query_entries` are extra entries generated from the query, such as a time to jump to.
         """
         self.beginResetModel()
         self.words = tuple(normalize(query).split())
@@ -88,12 +88,11 @@ class PaletteModel(QAbstractListModel):
         # The sort is stable, so enabled and disabled entries each keep their ranking.
         matches.sort(key=lambda match: bool(self._entries[match.title_index].disabled_reason))
 
+        found = [(entry, frozenset[int]()) for entry in query_entries]
+        found += ((self._entries[match.title_index], match.letters) for match in matches)
         groups: dict[str, list[tuple[PaletteEntry, frozenset[int]]]] = {}
-        for entry in query_entries:
-            groups.setdefault(entry.group, []).append((entry, frozenset()))
-        for match in matches:
-            entry = self._entries[match.title_index]
-            groups.setdefault(entry.group, []).append((entry, match.letters))
+        for entry, letters in sorted(found, key=lambda item: item[0].ranks_last):
+            groups.setdefault(entry.group, []).append((entry, letters))
 
         self._rows = []
         self._letters = {}
@@ -255,7 +254,7 @@ class Palette(QFrame):
         theme: Theme,
         sources: Sequence[Source],
         recent: Sequence[str] = (),
-        query_source: QuerySource = lambda _query: (),
+        query_source: QuerySource = lambda _query, _is_asked: (),
     ) -> None:
         super().__init__(window)
         self._window = window
@@ -263,6 +262,7 @@ class Palette(QFrame):
         self._query_source = query_source
         self._recent = tuple(recent)
         self._previous_focus: QWidget | None = None
+        self._asks_time = False
 
         self.box = QFrame(self)
         self.field = QLineEdit()
@@ -293,11 +293,12 @@ class Palette(QFrame):
 
     def ask_time(self) -> None:
         """Open the palette for entering a time only."""
-        self._open("Go to a time, such as 10:30 or 2026-12-23 10:30:00 UTC", [])
+        self._open("Go to a time, such as 10:30, 8 min ago or 2026-12-23 10:30:00 UTC", [])
 
     def _open(self, placeholder: str, entries: Sequence[PaletteEntry]) -> None:
         if not self.isVisible():
             self._previous_focus = QApplication.focusWidget()
+        self._asks_time = not entries
         self.field.clear()
         self.field.setPlaceholderText(placeholder)
         self.model.show(entries, self._recent)
@@ -334,7 +335,7 @@ class Palette(QFrame):
         self.model.show((), ())
 
     def _search(self, query: str) -> None:
-        self.model.search(query, self._query_source(query))
+        self.model.search(query, self._query_source(query, self._asks_time))
         self._select(_FIRST_ENTRY_ROW)
 
     def _select(self, row: int, step: int = 1) -> None:

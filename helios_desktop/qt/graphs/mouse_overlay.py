@@ -14,6 +14,8 @@ from helios_protocol.timestamps import NS, EpochNs
 
 _WHEEL_STEP: Final = 120
 _MAX_STEPS: Final = 50
+_AT_THE_END: Final = 0.97
+"""Share of the width beyond which zooming keeps the end of the range, and so stays live."""
 """Maximum wheel steps per event. Devices may report arbitrary deltas, which could overflow the zoom factor."""
 _MIN_SPAN_S: Final = 1.0
 _MAX_SPAN_S: Final = 1e10
@@ -22,15 +24,16 @@ _MAX_SPAN_S: Final = 1e10
 class MouseOverlay(pg.ViewBox):
     """Overlay on the swimlanes and plots that maps mouse input to times, and draws the cursor and selection.
 
-    The x coordinate is in epoch seconds, and y is the lane index from the top. Dragging or scrolling emits `selected`
-    with the start and end of the new range.
+    The x coordinate is in epoch seconds, and y is the lane index from the top. Ranges are in epoch seconds too.
     """
 
     clicked = Signal(QPointF)
     """Emitted with the clicked point, in scene coordinates."""
     double_clicked = Signal()
     selected = Signal(float, float)
-    """Emitted with a time range in epoch seconds. Wheel and drag events that arrive together make one change."""
+    """Emitted with the time range that the user dragged across."""
+    moved = Signal(object)
+    """Emitted with the zoomed or panned `RangeS`. Events that arrive together make one change."""
     hovered = Signal(QPointF)
     """Emitted with the last of the cursor positions that arrive together, in scene coordinates."""
 
@@ -39,6 +42,7 @@ class MouseOverlay(pg.ViewBox):
         self.setZValue(1)
         self._pending_range_s: RangeS | None = None
         self._pending_hover: QPointF | None = None
+        self._pressed_s: float | None = None
         self._lines: list[Any] = [pg.InfiniteLine(), pg.InfiniteLine()]  # cursor and selected time
         self._selection: Any = pg.LinearRegionItem(movable=False, pen=pg.mkPen(None))
         self._selection.setOpacity(0.2)
@@ -73,6 +77,20 @@ class MouseOverlay(pg.ViewBox):
         at_ns, _lane = self.place(at)
         return at_ns / NS
 
+    @property
+    def is_selecting(self) -> bool:
+        """Whether the user is dragging across a range."""
+        return bool(self._selection.isVisible())
+
+    def press(self, at: QPointF) -> None:
+        """Remember the time at a pressed point in scene coordinates, since a live graph moves on under it."""
+        self._pressed_s = self._seconds_at(at)
+
+    def cancel_drag(self) -> None:
+        """Ignore the rest of the current drag."""
+        self._pressed_s = None
+        self._selection.hide()
+
     def mouseClickEvent(self, event: Any) -> None:
         """Emit `clicked` or `double_clicked`."""
         event.accept()
@@ -84,12 +102,14 @@ class MouseOverlay(pg.ViewBox):
     def mouseDragEvent(self, event: Any, axis: int | None = None) -> None:
         """Select a time range, or pan if the drag started on the time axis."""
         event.accept()
+        if self._pressed_s is None:
+            return
+
         start_s, end_s = self._range_s
         press = event.buttonDownScenePos()
         pointer = event.scenePos()
-        pressed_s = self._seconds_at(press)
         at_s = self._seconds_at(pointer)
-        self._selection.setRegion((pressed_s, min(max(start_s, at_s), end_s)))
+        self._selection.setRegion((self._pressed_s, min(max(start_s, at_s), end_s)))
         self._selection.setVisible(axis is None and not event.isFinish())
 
         if axis is not None:
@@ -126,6 +146,8 @@ class MouseOverlay(pg.ViewBox):
 
     def _zoom(self, factor: float, anchor: float) -> None:
         """Scale the range around `anchor`, which is 0 at the left edge and 1 at the right."""
+        if anchor > _AT_THE_END:
+            anchor = 1
         start_s, end_s = self._range_s
         anchor_s = start_s + anchor * (end_s - start_s)
         span_s = max(_MIN_SPAN_S, min(factor * (end_s - start_s), _MAX_SPAN_S))
@@ -141,6 +163,6 @@ class MouseOverlay(pg.ViewBox):
         self._pending_range_s = None
         self._pending_hover = None
         if range_s is not None:
-            self.selected.emit(*range_s)
+            self.moved.emit(range_s)
         if at is not None:
             self.hovered.emit(at)

@@ -262,6 +262,10 @@ class Navigator(QObject):
         """Set the range of the graphs and timeline, in epoch seconds. Pass None to restore the preset duration."""
         self._move(self.nav_state.with_range(range_s))
 
+    def follow_for(self, length_s: float) -> None:
+        """Show the last `length_s` seconds, until the zoom is reset."""
+        self._move(self.nav_state.with_length(length_s))
+
     def zoom_to_incident(self, range_s: RangeS) -> None:
         """Zoom the graphs to a range in epoch seconds, without changing the timeline's range."""
         self._move(self.nav_state.with_incident_range(range_s))

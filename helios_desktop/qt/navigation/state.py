@@ -47,6 +47,7 @@ class NavigationState:
         at_ns: The selected time, or None when showing live data or an entire recording.
         paused_ns: The time at which the live view was paused. None if and only if `at_ns` is None.
         range_s: The user-selected time range for the graphs and timeline, in epoch seconds.
+        length_s: The duration of a live range that the user has zoomed, or None for the preset duration.
         incident_range_s: The range around an incident. Overrides `range_s` for the graphs only, so that the timeline
             does not change while the user steps through its rows.
         node: The ID of the node that the graphs and timeline are filtered by.
@@ -63,6 +64,7 @@ class NavigationState:
     at_ns: EpochNs | None = None
     paused_ns: EpochNs | None = None
     range_s: RangeS | None = None
+    length_s: float | None = None
     incident_range_s: RangeS | None = None
     node: str | None = None
     row: Row | None = None
@@ -126,7 +128,11 @@ class NavigationState:
 
     def with_range(self, range_s: RangeS | None) -> Self:
         """Set the time range of the graphs and timeline. Pass None to restore the preset duration."""
-        return replace(self, range_s=range_s, incident_range_s=None)
+        return replace(self, range_s=range_s, length_s=None, incident_range_s=None)
+
+    def with_length(self, length_s: float) -> Self:
+        """Follow the present with a range of this duration."""
+        return replace(self.with_range(None), length_s=length_s)
 
     def with_incident_range(self, range_s: RangeS) -> Self:
         """Zoom the graphs without changing the timeline's range."""

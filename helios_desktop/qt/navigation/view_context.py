@@ -166,6 +166,11 @@ class ViewContext(QObject):
         return self.live is not None and self.navigator.selected is None
 
     @property
+    def is_following(self) -> bool:
+        """Whether live data is displayed, and the graphs and timeline move with the present."""
+        return self.is_present and self.nav_state.zoom_s is None
+
+    @property
     def nav_state(self) -> NavigationState:
         """The current navigation state. Change it through `navigator`."""
         return self.navigator.nav_state

@@ -114,6 +114,6 @@ def test_time_entry(query: str, hours: float, expected: str) -> None:
     assert (entry.disabled_reason or entry.detail).startswith(expected)
 
 
-@pytest.mark.parametrize("query", ["", "5", "25:00", "node1"])
+@pytest.mark.parametrize("query", ["", "25:00", "node1"])
 def test_other_text_has_no_time_entry(query: str) -> None:
     assert not list(time_entries(query, (0, NS), lambda _at_ns: None, TimeStyle.UTC))

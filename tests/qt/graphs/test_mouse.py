@@ -166,7 +166,7 @@ def test_lines_mark_hovered_and_pinned_samples(panel: GraphsPanel) -> None:
     assert cursor_times[-1] is None
 
     QTest.keyClick(panel, Qt.Key.Key_Home)
-    assert lines() == {}
+    assert lines() == {20: theme.text_tertiary}, "the pointer is still there"
 
 
 def test_arrow_keys_step_through_visible_samples(panel: GraphsPanel) -> None:
