@@ -169,7 +169,10 @@ class LiveSocket:
                 if message is not None:
                     return gateway.without_secrets(message)
 
-            frame = await ws.receive()
+            try:
+                frame = await ws.receive()
+            except ConnectionResetError:
+                continue  # aiohttp could not answer a buffered ping, because the socket is closing
             if frame.type not in {aiohttp.WSMsgType.TEXT, aiohttp.WSMsgType.BINARY}:
                 return frame
             text = frame.data if isinstance(frame.data, str) else frame.data.decode("utf-8", "replace")

@@ -153,6 +153,27 @@ async def test_buffered_frames_are_read_before_timeout(
     assert watcher.changes[-1].phase is Phase.LIVE
 
 
+async def test_buffered_ping_after_a_sleep_only_reconnects() -> None:
+    transports: list[asyncio.WriteTransport] = []
+
+    async def hold(ws: web.WebSocketResponse, request: web.Request) -> None:
+        assert request.transport is not None
+        transports.append(request.transport)
+        await hold_politely(ws, request)
+
+    async with served(SmallGateway(hold)) as address, watched(address) as (watcher, _session):
+        await watcher.until(lambda: PONG in watcher.texts(Kind.FRAME))
+        ping = text_frame(b"", opcode=9, is_final=True)
+        transports[0].write(ping + text_frame(b'{"type":"old"}', opcode=1, is_final=True) + ping)
+        transports[0].close()
+        watcher.jumped_ns += 60_000_000_000
+
+        await watcher.until(lambda: watcher.texts(Kind.FRAME).count(PONG) == 2)
+
+    assert '{"type":"old"}' not in watcher.texts(Kind.FRAME)
+    assert [change.cause for change in watcher.changes if change.phase is Phase.BACKOFF] == [Cause.SLEPT]
+
+
 async def test_native_ping_of_the_gateway_is_answered() -> None:
     # A Go gateway disconnects a client that sends no native pongs, even if it sends JSON pings (wire.md §2).
     answered = asyncio.Event()
