@@ -206,7 +206,7 @@ def test_topic_that_is_off_does_not_explain_a_silence() -> None:
     driver.wait(90)
     driver.beat()
 
-    assert "no_data" in [row.type for row in rows_of(build_live_timeline(driver.observations))]
+    assert [row.type for row in build_live_timeline(driver.observations).periods() if not row.incident] == ["no_data"]
 
 
 @pytest.mark.slow
