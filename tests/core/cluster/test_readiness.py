@@ -1,14 +1,18 @@
 """The stabilization period before a cluster counts as ready."""
 
 from collections.abc import Callable
+from typing import Any
 
 import pytest
 
-from helios_desktop.core.cluster.readiness import STABILIZATION_S, Readiness, next_readiness
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.readiness import STABILIZATION_S, Readiness, link_doubts, next_readiness
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_protocol.timestamps import NS
 from tests.core.cluster.health.spec_cluster import FIVE, FakeSpecCluster
+from tests.support.captured_cluster import FakeGoCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 class Cluster(FakeSpecCluster):
@@ -71,3 +75,68 @@ def test_node_that_left_blocks_until_it_rejoins() -> None:
 
     (blocker,) = cluster.readiness.blockers
     assert blocker.startswith("The node at node5:8080 has left the cluster.")
+
+
+class EditedGoCluster(FakeGoCluster):
+    """A Go cluster in which `edit` changes each node's entry for each of its peers."""
+
+    def __init__(self, edit: Callable[[str, dict[str, Any]], object]) -> None:
+        super().__init__()
+        self._edit = edit
+        self.open()
+        for node in self.observed:
+            self.status(node)
+
+    def data(self, node: str) -> dict[str, Any]:
+        """Return the edited status."""
+        status = super().data(node)
+        for peer in status["peers"]:
+            self._edit(node, peer)
+        return status
+
+
+@pytest.mark.parametrize(
+    ("latency", "doubts"),
+    [
+        ({}, []),
+        ({"p50_latency_ms": 130}, []),
+        ({"p50_latency_ms": 3_000}, ["node-2 responds slowly to the leader, node-3."]),
+        ({"reachable": False, "consecutive_errors": 9}, ["node-2 does not respond to the leader, node-3."]),
+        ({"last_contact_unix": 1_000}, ["The leader, node-3, has not reported a recent response from node-2."]),
+    ],
+)
+def test_first_status_of_the_leader_puts_a_link_in_doubt(latency: dict[str, object], doubts: list[str]) -> None:
+    def edit(node: str, peer: dict[str, Any]) -> None:
+        if (node, peer["id"]) == ("node-3", "node-2"):
+            peer["latency"] |= latency
+
+    state = EditedGoCluster(edit).fake.monitor.state
+
+    assert link_doubts(Evidence(state)) == doubts
+    assert set(doubts) <= set(next_readiness(Readiness(), state).blockers)
+
+
+def test_missing_link_between_followers_is_in_doubt_at_once() -> None:
+    cluster = FakeEtcdCluster()
+    assert link_doubts(Evidence(cluster.state)) == []
+
+    cluster.change("b", cut="c")
+    cluster.change("c", cut="b")
+    cluster.run(2)
+
+    assert link_doubts(Evidence(cluster.state)) == [f"{node} is not connected to every peer." for node in "bc"]
+
+
+@pytest.mark.parametrize(
+    ("address", "disagrees"),
+    [("10.20.0.12:7100", True), ("[::1]:7100", True), ("other-host:7000", False), ("node-2", False), ("::1", False)],
+)
+def test_voters_must_agree_on_explicit_ports(address: str, disagrees: bool) -> None:
+    def edit(node: str, peer: dict[str, Any]) -> None:
+        if (node, peer["id"]) == ("node-1", "node-2"):
+            peer["address"] = address
+
+    blockers = " ".join(next_readiness(Readiness(), EditedGoCluster(edit).fake.monitor.state).blockers)
+
+    assert (f"port of node-2: node-1 has {address} and node-3 has 10.20.0.12:7000." in blockers) is disagrees
+    assert ("port" in blockers.replace("report", "")) is disagrees

@@ -8,7 +8,7 @@ from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.readiness import Readiness, next_readiness
-from helios_gateway.simulation.engine.faults import FaultError, Stop
+from helios_gateway.simulation.engine.faults import FaultError, Slow, Stop
 from tests.replays.simulation.faults import KINDS
 from tests.replays.simulation.run import STEP_S, Run, Scenario
 from tests.replays.simulation.session import Monitor
@@ -28,6 +28,7 @@ FAULTS: Final = (
     "never_started",
     "node_down",
     "transfer",
+    "delay",
 )
 DIALECTS: Final = ("ours", "go", "guide")
 SEEDS: Final = st.integers(0, 10_000)
@@ -106,6 +107,16 @@ def test_ready_cluster_survives_any_stop(kind: str, dialect: str, data: st.DataO
             return
         members = run.cluster.members()
         assert run.commits_without(members[victim % len(members)])
+
+
+@pytest.mark.parametrize("dialect", ["ours", "go"])
+@settings(max_examples=5, derandomize=True)
+@given(scenario=scenarios("restart"), seed=SEEDS, delay_ms=st.sampled_from([200.0, 400.0]))
+def test_cluster_with_a_slow_node_is_never_ready(dialect: str, scenario: Scenario, seed: int, delay_ms: float) -> None:
+    run = Maintenance(scenario, dialect, seed)
+    run.cluster.apply(Slow(delay_ms, run.node, 0.0))
+
+    assert not run.wait_until_ready(scenario.duration_s).is_ready
 
 
 @pytest.mark.parametrize("dialect", DIALECTS)

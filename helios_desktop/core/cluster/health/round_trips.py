@@ -122,16 +122,21 @@ def _absences_ns(evidence: Evidence, peer: str) -> Iterator[int]:
 def _interval(old: RequestCounts, new: RequestCounts, latest_report: Observation) -> Interval:
     answered = new.answered - old.answered
     typical_ms = new.typical_ms if answered else 0
-    threshold_ms = max(_SLOW_MS, min(_TIMES_FASTEST * new.fastest_ms, _ALWAYS_SLOW_MS))
     return Interval(
         since_ns=old.at_ns,
         at_ns=new.at_ns,
         answered=answered,
         failed=new.failed - old.failed,
         typical_ms=typical_ms,
-        is_slow=threshold_ms <= typical_ms < math.inf,
+        is_slow=bool(answered) and is_slow(new),
         latest_report=latest_report,
     )
+
+
+def is_slow(counts: RequestCounts) -> bool:
+    """Return whether the typical round trip in one report counts as slow for its link."""
+    threshold_ms = max(_SLOW_MS, min(_TIMES_FASTEST * counts.fastest_ms, _ALWAYS_SLOW_MS))
+    return threshold_ms <= counts.typical_ms < math.inf
 
 
 def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
