@@ -297,6 +297,15 @@ def _do_commits_show_election(facts: _OutageFacts) -> bool:
     if term <= max(facts.advances[0].term, led_term):
         return False
 
+    # A follower that has just voted reports the old leader's last commits under the new term. They are old if a member
+    # without a leader has them too.
+    evidence = facts.evidence
+    leaderless = filter(None, map(evidence.status, filter(evidence.has_no_leader, evidence.valid_observers)))
+    if any(
+        (status.term or 0) >= term and (status.progress or 0) >= facts.advances[-1].progress for status in leaderless
+    ):
+        return False
+
     old_advances = [advance for advance in facts.advances if advance.term < term]
     old_ns = old_advances[-1].at_ns
     new_ns = facts.advances[len(old_advances)].at_ns

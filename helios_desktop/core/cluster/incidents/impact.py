@@ -12,12 +12,14 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.incidents.spans import TickFindings
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.model.health import Writes
-from helios_desktop.core.model.incident import ELECTED_CLUE, KEPT_RUNNING_CLUE, Clue, Incident, Votes
+from helios_desktop.core.model.incident import ELECTED_CLUE, KEPT_RUNNING_CLUE, NOTICEABLE_S, Clue, Incident, Votes
 from helios_desktop.core.model.member_report import Role
-from helios_protocol.timestamps import NS
+from helios_desktop.core.model.times import RangeNs
+from helios_protocol.timestamps import NS, EpochNs
 
 MAX_CLUES: Final = 32
 _MAX_CLUES_PER_CAUSE: Final = 8
+_MAX_SLOW_PERIODS: Final = 20
 MAX_MESSAGE_LENGTH: Final = 16_000
 """Length at which evidence messages are truncated, since every incident event contains a copy of them."""
 
@@ -52,10 +54,20 @@ def with_writes(incident: Incident, tick: TickFindings) -> Incident:
     if advances and advances[-1].after_ns > incident.since_ns:
         incident = replace(incident, wrote=True)
     if writes is Writes.SLOW:
-        incident = replace(incident, slow_s=incident.slow_s + 1)
+        incident = replace(
+            incident, slow_s=incident.slow_s + 1, slow_periods=_slow_until(incident, tick.context.now_ns)
+        )
     elif writes in (Writes.UNKNOWN, Writes.IDLE):
         incident = replace(incident, unknown_s=incident.unknown_s + 1)
     return incident
+
+
+def _slow_until(incident: Incident, now_ns: EpochNs) -> tuple[RangeNs, ...]:
+    """Extend the incident's last period of slow writes to `now_ns`, or start another."""
+    periods = incident.slow_periods
+    if periods and now_ns - periods[-1][1] <= NOTICEABLE_S * NS:
+        return *periods[:-1], (periods[-1][0], now_ns)
+    return *periods[1 - _MAX_SLOW_PERIODS :], (now_ns, now_ns)
 
 
 def with_leader(incident: Incident, tick: TickFindings) -> Incident:

@@ -63,3 +63,17 @@ def test_lag_is_not_resolved_without_leader_status() -> None:
 
     (incident,) = cluster.state.open_incidents
     assert [fault.until_ns for fault in incident.faults if fault.cause == "lagging"] == [None]
+
+
+def test_lag_does_not_begin_while_the_node_was_level() -> None:
+    cluster = FakeSpecCluster(writes=10)
+    cluster.commit += 3 * HIGH_LAG
+    cluster.run(30)
+    level_ns = cluster.state.nodes["node3"].reported_ns or 0
+
+    cluster.own["node3"] = {"commit_index": 100, "last_applied": 100}
+    cluster.run(25)
+
+    (incident,) = cluster.state.open_incidents
+    (fault,) = (fault for fault in incident.faults if fault.cause == "lagging")
+    assert fault.since_ns >= level_ns
