@@ -105,6 +105,7 @@ class ReaderState(Struct, frozen=True, gc=False):
         boot: The boot ID, which identifies the gateway's process, or None if the gateway does not send one.
         seq: Latest sequence number on this connection, if any.
         previous_seq: The previous connection's `seq`, kept until the first message shows whether the stream resumed.
+        is_resumed: Whether this connection continues the previous one without loss. Its first messages are then old.
         ended_boot: The demo gateway's boot ID before its last restart, which ended its simulation. Prevents several
             connections from each reporting the end of the same simulation.
         recent_pushes: Fingerprints of recently pushed changes, for deduplication.
@@ -128,6 +129,7 @@ class ReaderState(Struct, frozen=True, gc=False):
     boot: str | None = None
     seq: int | None = None
     previous_seq: int | None = None
+    is_resumed: bool = False
     ended_boot: str | None = None
     recent_pushes: tuple[str, ...] = ()
     names_leader: bool = False
@@ -172,7 +174,7 @@ def read(
         memory = replace(memory, pings_ns=(), boot=None)  # sequence numbers are compared only within one boot
     elif phase not in CONNECTED:
         previous_seq = memory.previous_seq if memory.seq is None else memory.seq
-        memory = replace(memory, pings_ns=(), seq=None, previous_seq=previous_seq, early_uptime=None)
+        memory = replace(memory, pings_ns=(), seq=None, previous_seq=previous_seq, is_resumed=False, early_uptime=None)
     return ParseResult(replace(memory, is_live=phase is Phase.LIVE), report, may_resume=memory.previous_seq is not None)
 
 
@@ -225,7 +227,7 @@ def _read_frame(
     is_resumed = None
     if memory.previous_seq is not None:
         is_resumed = message.prev == memory.previous_seq and message.boot == memory.boot
-        memory = replace(memory, previous_seq=None)
+        memory = replace(memory, previous_seq=None, is_resumed=is_resumed)
 
     has_simulation_ended = False
     if message.boot is not None and memory.boot not in {None, message.boot}:
@@ -562,8 +564,8 @@ def _apply_status(
             and before.status is not None
             and (last.uptime_stats is None) is (status.uptime_stats is None)
         ):
-            restart = _restart_by_uptime(_uptime_ns(last), uptime_ns, before.status.observation, observation)
-        report = _with_start(report, uptime_ns, restart or _restart_by_sessions(before, report), observation)
+            restart = _restart_by_uptime(memory, _uptime_ns(last), uptime_ns, before.status.observation, observation)
+        report = _with_start(memory, report, uptime_ns, restart or _restart_by_sessions(before, report), observation)
 
     if memory.has_ended or report.restart is not before.restart:
         report = replace(report, statuses=report.statuses[-1:])
@@ -589,8 +591,8 @@ def _apply_uptime(
         return memory, report
 
     if restart is None and old is not None and (old.value.statistics is None) is (uptime.statistics is None):
-        restart = _restart_by_uptime(old.value.current_ns, uptime_ns, old.observation, observation)
-    report = _with_start(report, uptime_ns, restart, observation)
+        restart = _restart_by_uptime(memory, old.value.current_ns, uptime_ns, old.observation, observation)
+    report = _with_start(memory, report, uptime_ns, restart, observation)
     if report.restart is before.restart:
         return memory, report
 
@@ -599,10 +601,18 @@ def _apply_uptime(
     return replace(memory, has_ended=not statuses), replace(report, statuses=statuses or report.statuses[-1:])
 
 
-def _restart_by_uptime(old_ns: int | None, new_ns: int, last: Observation, observation: Observation) -> Restart | None:
+def _has_break(memory: ReaderState, last: Observation, observation: Observation) -> bool:
+    """Return whether a reconnect may have lost messages between two observations."""
+    return last.epoch != observation.epoch and not memory.is_resumed
+
+
+def _restart_by_uptime(
+    memory: ReaderState, old_ns: int | None, new_ns: int, last: Observation, observation: Observation
+) -> Restart | None:
     """Compare a node's previous and current uptime, and return the restart that they reveal, or None.
 
     Args:
+        memory: The parser state.
         old_ns: The previous uptime, or None if unknown.
         new_ns: The current uptime.
         last: The message that reported the previous uptime.
@@ -616,7 +626,7 @@ def _restart_by_uptime(old_ns: int | None, new_ns: int, last: Observation, obser
         return None  # reordered messages: the process was already running at the last report
 
     # After a long disconnection, the new process's uptime may already exceed the old value.
-    break_ns = 0 if last.epoch == observation.epoch else elapsed_ns
+    break_ns = elapsed_ns if _has_break(memory, last, observation) else 0
     if new_ns < max(old_ns, break_ns) - RESTART_TOLERANCE_NS:
         return Restart(last.received_ns, old_ns, new_ns)
     return None
@@ -633,11 +643,12 @@ def _restart_by_sessions(before: MemberReport, after: MemberReport) -> Restart |
 
 
 def _with_start(
-    report: MemberReport, uptime_ns: int, restart: Restart | None, observation: Observation
+    memory: ReaderState, report: MemberReport, uptime_ns: int, restart: Restart | None, observation: Observation
 ) -> MemberReport:
     """Return the report, updated with the start time of the node's process and any newly detected restart.
 
     Args:
+        memory: The parser state.
         report: The node's current report.
         uptime_ns: The process's uptime.
         restart: The restart that the caller detected, or None. After a reconnect, this function can also infer a
@@ -648,7 +659,7 @@ def _with_start(
     started_ns = max(0, observation.received_ns - max(0, uptime_ns))
 
     # A start time later than the previous connection's last uptime report (of any type) implies a restart.
-    has_reconnected = old_start is not None and old_start.observation.epoch != observation.epoch
+    has_reconnected = old_start is not None and _has_break(memory, old_start.observation, observation)
     if restart is None and old_start is not None and has_reconnected and started_ns > old_start.at_ns:
         restart = Restart(old_start.at_ns, old_start.at_ns - old_start.value, uptime_ns)
 
