@@ -11,6 +11,7 @@ SOURCES: Final = [path for folder in ("helios_desktop", "server") for path in (R
 STARTERS: Final = frozenset({"create_task", "ensure_future", "run_coroutine_threadsafe", "Task", "Thread", "submit"})
 WATCHED_ELSEWHERE: Final = {
     "server/helios_system/tasks.py: start": "`_end` reports its exception",
+    "server/helios_system/streams.py: write": "`flush` raises its exception",
     "helios_desktop/cli/live_cluster.py: _run_live": "`_on_monitor_done` passes its exception to the command",
     "helios_desktop/core/config/secrets.py: _call_in_thread": "the thread catches every exception",
     "helios_desktop/core/sources/net/tls.py: _readable": "a failure closes the pipe, whose reader then fails",

@@ -144,8 +144,8 @@ async def test_rates_and_baselines_match_signal(qapp: QApplication, tmp_path: Pa
         async with main_window(FakeHost(tmp_path), qapp, settings) as window:
             window.resize(1440, 1200)
             window.show()
-            window.panels.charts.selection.show(GRAPHS)
             show(window.view, fake.monitor)
+            window.panels.charts.selection.show(GRAPHS)
             await check(window, tolerance)
 
             show(window.view, None)

@@ -303,7 +303,7 @@ async def test_live_state_is_always_visible(watching: MainWindow, live: FakeClus
     assert all(card.card.is_lost for card in panels.nodes.cards.values())
     if held == "graphs":
         assert panels.charts.visible_ns() == axis
-        assert panels.header.pause.text() == "Reset zoom"
+        assert panels.header.pause.text() == "Go live"
         click(panels.header.pause)
         assert panels.charts.range.selected is None
         assert panels.header.pause.text() == "Pause"
