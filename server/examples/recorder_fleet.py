@@ -15,7 +15,7 @@ import time
 import urllib.request
 from pathlib import Path
 
-CLUSTERS = ("orders", "billing", "search", "users")
+CLUSTERS = ("billing", "orders", "search", "users")
 RECORDERS = ("recorder1", "recorder2", "recorder3")
 PORTS = len(RECORDERS) + 1 + 3 * len(CLUSTERS)
 PASSWORD = "fleet-example"  # noqa: S105 - the recorders listen on loopback, and serve simulated data
@@ -173,9 +173,10 @@ class Fleet:
         self.wait_for(RECORDERS[0])
 
         app = f"HELIOS_PASSWORD={PASSWORD} {os.path.relpath(PROGRAMS / 'helios-desktop')}"
-        address = f"localhost:{self.ports[RECORDERS[0]]}"
-        say(f"Open the app with: {app} {address} --user admin")
-        say(f"Check one cluster with: {app} status {address}/clusters/billing --user admin")
+        addresses = [f"localhost:{self.ports[name]}/clusters/billing" for name in RECORDERS]
+        say(f"Open the billing cluster with: {app} {addresses[0]} --user admin")
+        say(f"Check it with: {app} status {addresses[0]} --user admin")
+        say(f"Any one recorder serves it: {', '.join(addresses)}. The other clusters are {', '.join(CLUSTERS[1:])}.")
         say(f"Start or end an outage of billing with: kill -USR2 {os.getpid()}")
         say(f"Logs and alerts are in {self.folder}, and the configuration is in its helios-desktop folder.")
         say(f"Follow the alerts with: tail -F {self.folder}/alerts.jsonl")
