@@ -36,6 +36,18 @@ class ClusterMatch(StrEnum):
     NONE = "none"
 
 
+class RecordingResult(Struct, frozen=True):
+    """The result of exporting or downloading a time range of a recording.
+
+    Attributes:
+        has_data: Whether anything was recorded in the range. If not, no file was written.
+        is_partial: Whether data may be missing because NATS or another recorder did not respond.
+    """
+
+    has_data: bool
+    is_partial: bool = False
+
+
 def cluster_path(name: str) -> str:
     """Return the URL prefix of a recorder's cluster."""
     return f"{CLUSTER_PREFIX}/{quote(name, safe='')}"

@@ -178,7 +178,12 @@ async def _fetch_all(
     async with source.open_download(config.endpoint(config.address), warn) as download:
         for start_ns, end_ns in split_hours(since_ns, until_ns):
             part = folder / f"{start_ns}{RECORDING_SUFFIX}"
-            if await download_part(download, start_ns, end_ns, part):
+            result = await download_part(download, start_ns, end_ns, part)
+            if result.is_partial:
+                warn(
+                    "The history may be incomplete, because NATS or another recorder did not respond. Try again later."
+                )
+            if result.has_data:
                 await in_thread(partial(check_recording, part))
                 parts.append(part)
                 line.show(f"helios-desktop: fetched back to {log_time_text(start_ns, None)}")

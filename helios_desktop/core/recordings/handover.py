@@ -8,9 +8,10 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState
 from helios_desktop.core.journal.copying import TimeSlice
 from helios_desktop.core.journal.gaps import MAX_PAUSE_NS
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import (
     CONNECTED,
     HANDOVER,
@@ -80,3 +81,34 @@ def taken_over(observations: Iterable[Observation], old: ClusterState, new: Clus
 
     for observation in observations:
         yield replace(observation, epoch=observation.epoch + epoch_shifts.get(observation.observer, 0))
+
+
+def with_own_incidents(state: ClusterState, own: ClusterState) -> ClusterState:
+    """Return another recorder's state, with the keys of the incidents in `own` that both saw start."""
+    opened_ns = {incident.subject: incident.opened_ns for incident in own.open_incidents}
+
+    def continued(incident: Incident) -> Incident:
+        own_ns = opened_ns.get(incident.subject, 0)
+        return replace(incident, opened_ns=own_ns) if abs(incident.opened_ns - own_ns) <= STALE_AFTER_NS else incident
+
+    return replace(state, open_incidents=tuple(map(continued, state.open_incidents)))
+
+
+def without_sleep(state: ClusterState, since_ns: EpochNs) -> ClusterState:
+    """Return the state of a recorder that was frozen after `since_ns`, without its claims about that time.
+
+    They would override the history that another recorder supplies. An incident is kept only if it is still ongoing,
+    and none of its faults ended unobserved.
+    """
+
+    def is_ongoing(incident: Incident) -> bool:
+        spans = incident.spans
+        return any(span.is_lasting for span in spans) and all(span.is_end_seen for span in spans)
+
+    return replace(
+        state,
+        now_ns=state.now_ns + 1,  # the recorder never had this state, so `insert_part` must not join its history to it
+        open_incidents=tuple(filter(is_ongoing, state.open_incidents)),
+        blind_spans=tuple(span for span in state.blind_spans if span.until_ns is None or span.until_ns < since_ns),
+        gaps=tuple(gap for gap in state.gaps if gap.until_ns is None or gap.until_ns < since_ns),
+    )

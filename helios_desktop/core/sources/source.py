@@ -26,15 +26,13 @@ from helios_desktop.core.sources.net.proxies import FindProxy
 from helios_desktop.core.sources.poll_rate import PollRate
 from helios_desktop.core.sources.reader import Reader
 from helios_desktop.core.sources.recorder_clusters import RecorderClusters
+from helios_protocol.endpoints import RecordingResult
 from helios_protocol.messages import Body
 from helios_protocol.timestamps import EpochNs
 from helios_protocol.topics import ALL_TOPICS, Topic
 
-Download = Callable[[EpochNs, EpochNs, Path], Awaitable[bool]]
-"""Function that downloads a time range of a gateway's recording to a file.
-
-It returns False if nothing was recorded in that range.
-"""
+Download = Callable[[EpochNs, EpochNs, Path], Awaitable[RecordingResult]]
+"""Function that downloads a time range of a gateway's recording to a file."""
 
 
 @dataclass(frozen=True)
@@ -131,16 +129,13 @@ class GatewaySession(SourceSession, Protocol):
             histograms: The names of custom metrics to request individually, if `messages` includes `CustomMetrics`.
         """
 
-    async def download_recording(self, since_ns: EpochNs, until_ns: EpochNs, path: Path) -> bool:
+    async def download_recording(self, since_ns: EpochNs, until_ns: EpochNs, path: Path) -> RecordingResult:
         """Download a time range of the server's recording.
 
         Args:
             since_ns: Start of the range.
             until_ns: End of the range, at most `MAX_RECORDING_NS` after the start.
             path: The file to create or replace.
-
-        Returns:
-            True if the file was written, or False if nothing was recorded in the range.
 
         Raises:
             CallError: The request failed.

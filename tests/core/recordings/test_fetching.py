@@ -27,10 +27,12 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.recordings.fetching import download_part, fetch_history
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
+from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.recordings.seek import position_at, run_ends
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.timeline.timeline import read_timeline
+from helios_protocol.endpoints import RecordingResult
 from helios_protocol.timestamps import NS
 from tests.support import reports as reported
 from tests.support.journal_checks import check_journal_integrity
@@ -82,15 +84,15 @@ class Pair:
             for item in self.seen[first:end]:
                 writer.write([local_projection.apply(item)])
 
-    async def download(self, since_ns: int, until_ns: int, target: Path) -> bool:
+    async def download(self, since_ns: int, until_ns: int, target: Path) -> RecordingResult:
         """Save a time range of the gateway's recording, unless the gateway is unreachable."""
         if not self.is_reachable and self.refuses.random() < 0.3:
             raise CallError(Failure(Cause.REFUSED))
         try:
             save(self.gateway, target, 0, since_ns=since_ns, until_ns=until_ns)
         except NothingRecordedError:
-            return False
-        return True
+            return RecordingResult(has_data=False)
+        return RecordingResult(has_data=True)
 
 
 @pytest.fixture
@@ -146,7 +148,7 @@ async def test_fetching_continues_where_the_gateway_was_restarted(pair: Pair) ->
     pair.watch(len(pair.seen) - 10, len(pair.seen))
     restarted_ns = pair.seen[restart_index].received_ns
 
-    async def download(since_ns: int, until_ns: int, target: Path) -> bool:
+    async def download(since_ns: int, until_ns: int, target: Path) -> RecordingResult:
         if until_ns <= restarted_ns:
             raise CallError(Failure(Cause.REFUSED))
         return await pair.download(since_ns, until_ns, target)
@@ -195,11 +197,11 @@ async def test_second_connect_to_a_gateway_leaves_one_gap(pair: Pair) -> None:
 async def test_damaged_recording_of_a_gateway_is_refused(pair: Pair, change: str) -> None:
     pair.watch(len(pair.seen) - 10, len(pair.seen))
 
-    async def download(since_ns: int, until_ns: int, target: Path) -> bool:
-        has_data = await pair.download(since_ns, until_ns, target)
+    async def download(since_ns: int, until_ns: int, target: Path) -> RecordingResult:
+        result = await pair.download(since_ns, until_ns, target)
         with closing(sqlite3.connect(target)) as connection, connection:
             connection.execute(change)
-        return has_data
+        return result
 
     with pytest.raises(RecordingError, match="damaged"):
         await fetch_history(pair.laptop, download, lambda: None)
@@ -218,12 +220,12 @@ async def test_gap_that_a_gateway_will_fill_is_not_fetched_again(pair: Pair) -> 
 async def test_part_is_requested_again_as_often_as_the_gateway_asks(tmp_path: Path) -> None:
     waits_s = [0.001] * 20
 
-    async def download(_since_ns: int, _until_ns: int, _target: Path) -> bool:
+    async def download(_since_ns: int, _until_ns: int, _target: Path) -> RecordingResult:
         if waits_s:
             raise CallError(Failure(Cause.SERVER_ERROR, "503", waits_s.pop()))
-        return True
+        return RecordingResult(has_data=True)
 
-    assert await download_part(download, 0, 1, tmp_path)
+    assert (await download_part(download, 0, 1, tmp_path)).has_data
     waits_s.append(86_400)
     with pytest.raises(CallError):
         await download_part(download, 0, 1, tmp_path)
@@ -239,4 +241,68 @@ async def test_other_recorders_history_leaves_no_gap(pair: Pair) -> None:
     with JournalReader(pair.laptop) as reader:
         fetched, live = run_ends(reader, reader.runs())
         assert fetched.now_ns < live.now_ns
+        assert "no_data" not in {row.type for row in rows_of(read_timeline(reader))}
+
+
+@pytest.mark.parametrize("partial_attempts", [1, 2, 3])
+async def test_partial_hour_is_retried_and_blocks_nothing(
+    pair: Pair, monkeypatch: pytest.MonkeyPatch, partial_attempts: int
+) -> None:
+    """The first downloads of one hour lack most of it. Two retries are allowed."""
+    monkeypatch.setattr("helios_desktop.core.recordings.fetching._RETRY_DELAYS_S", (0, 0))
+    pair.watch(len(pair.seen) - 10, len(pair.seen))
+    hour_ns = (pair.seen[len(pair.seen) // 2].received_ns // (5 * NS)) * 5 * NS
+    hole = range(hour_ns, hour_ns + 4 * NS)
+    attempts = list[list[Observation]]()
+
+    def recorded() -> list[Observation]:
+        with JournalReader(pair.laptop) as reader:
+            return [item for _seq, item in reader.observations()]
+
+    async def download(since_ns: int, until_ns: int, target: Path) -> RecordingResult:
+        if since_ns == hour_ns:
+            attempts.append(recorded())
+            if len(attempts) <= partial_attempts:
+                return replace(await pair.download(hole.stop, until_ns, target), is_partial=True)
+        return await pair.download(since_ns, until_ns, target)
+
+    await fetch_history(pair.laptop, download, lambda: None)
+
+    before_retry = [item for item in attempts[1] if item.received_ns < hour_ns + 5 * NS]
+    assert before_retry == [item for item in pair.seen if item.received_ns < hour_ns] != []
+    if partial_attempts == 3:
+        assert recorded() == [item for item in pair.seen if item.received_ns not in hole]
+        with JournalReader(pair.laptop) as reader:
+            assert [(gap.since_ns, gap.reason) for gap in reader.gaps()] == [(hour_ns, NOT_FETCHED)]
+        await fetch_history(pair.laptop, download, lambda: None)
+    assert recorded() == pair.seen
+    with JournalReader(pair.laptop) as reader:
+        assert not reader.gaps()
+    with closing(open_journal(pair.laptop)) as connection:
+        check_journal_integrity(connection)
+
+
+async def test_other_recorders_history_continues_an_open_incident(pair: Pair, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("helios_desktop.core.recordings.fetching.MAX_RECORDING_NS", 20 * NS)
+    (expected,) = read_incident_rows(pair.gateway)
+    opened = next(at for at, item in enumerate(pair.seen) if item.received_ns > expected.incident.opened_ns)
+    pair.watch(1, opened)
+    await fetch_history(pair.laptop, pair.download, lambda: None)
+    with closing(open_journal(pair.laptop)) as connection:
+        # The app reconnects to a restarted recorder.
+        now_ns = pair.seen[-1].received_ns + NS
+        writer = Writer(connection)
+        writer.begin_run(now_ns, writer.last_event + 1, "0.1.0", FOLD_VERSION)
+        restarted = blank_projection(now_ns, now_ns // 1_000)
+        start = NewRun(now_ns, now_ns, restarted.log.end, history_since_ns=0)
+        writer.write([start, checkpoint_of(restarted, {}), restarted.apply(tick(now_ns + 1))])
+    pair.gateway.unlink()
+    reported.record(pair.gateway, [replace(item, received_ns=item.received_ns - 1_000) for item in pair.seen])
+
+    await fetch_history(pair.laptop, pair.download, lambda: None)
+
+    (row,) = read_incident_rows(pair.laptop)
+    assert (row.sentence, row.state) == (expected.sentence, expected.state)
+    assert row.duration_ns == pytest.approx(expected.duration_ns, abs=NS)
+    with JournalReader(pair.laptop) as reader:
         assert "no_data" not in {row.type for row in rows_of(read_timeline(reader))}

@@ -1,4 +1,4 @@
-"""`make fleet`: a cluster's recorders and NATS restart during an outage."""
+"""`make fleet`: a cluster's recorders and NATS fail during an outage."""
 
 import asyncio
 import json
@@ -6,6 +6,7 @@ import os
 import re
 import signal
 import sys
+import time
 from collections.abc import AsyncIterator
 from contextlib import suppress
 from functools import partial
@@ -13,8 +14,17 @@ from pathlib import Path
 
 import pytest
 
+from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.health import Health
+from helios_desktop.core.monitor.journaling import watch
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.timeline.historical_health import NO_DATA_TYPES
 from helios_desktop.core.timeline.timeline import read_timeline
+from helios_system.tasks import in_background
 from tests.support.command_line import run
 from tests.support.example_cluster import EXAMPLE, Example, free_ports
 from tests.support.nats.processes import NATS_SERVER
@@ -101,3 +111,38 @@ async def test_outage_survives_restarts(fleet: Fleet, tmp_path: Path) -> None:
         assert [row.text for row in rows if row.type == "no_data"] == []
         assert sorted(row.fault.node for row in rows if row.fault and row.is_loss) == ["node2", "node3"]
         assert not any(row.is_end_unknown for row in rows)
+
+
+async def test_open_app_has_one_outage_after_its_recorder_froze(fleet: Fleet, tmp_path: Path) -> None:
+    monitors = list[Monitor]()
+
+    def resolutions() -> list[str]:
+        sent = map(json.loads, fleet.read_file("alerts.jsonl").splitlines())
+        return [alert["text"] for alert in sent if (alert["cluster"], alert["status"]) == ("billing", "resolved")]
+
+    await until(lambda: fleet.last(r"billing is monitored by (.*)").count(",") == 1)
+    name = fleet.last(r"billing is monitored by (\w+)")
+    port = fleet.last(rf"{name} is on port (\d+)")
+    address = parse_address(fleet.last(rf"(localhost:{port}/clusters/billing)"))
+    config = ClusterConfig("billing", (address,), Credentials("admin", fleet.last(r"PASSWORD=(\S+)")))
+    async with in_background(watch(config, tmp_path / "app", time.time_ns, monitors.append, pytest.fail), "app"):
+        await until(lambda: bool(monitors) and monitors[-1].state.health.level is Health.HEALTHY)
+        (monitor,) = monitors
+        journal = monitor.recording_path
+        assert journal is not None
+        fleet.process.send_signal(signal.SIGUSR2)
+        await until(lambda: '"active"' in fleet.read_file("alerts.jsonl") and bool(monitor.state.open_incidents))
+
+        pid = int(fleet.last(rf"{name} is on .* kill -9 (\d+)"))
+        os.kill(pid, signal.SIGSTOP)
+        await until(lambda: monitor.feed.is_cut_off)
+        fleet.process.send_signal(signal.SIGUSR2)
+        await until(lambda: bool(resolutions()))
+        os.kill(pid, signal.SIGCONT)
+        await until(lambda: read_incident_rows(journal)[0].incident.is_closed and not monitor.feed.is_cut_off)
+
+    (row,) = read_incident_rows(journal)
+    assert (row.incident.nodes, row.state) == (("node2", "node3"), "")
+    assert not any("not observed" in text for text in resolutions())
+    with JournalReader(journal) as reader:
+        assert [row.text for row in rows_of(read_timeline(reader)) if row.type in NO_DATA_TYPES] == []

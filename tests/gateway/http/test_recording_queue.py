@@ -10,12 +10,13 @@ import aiohttp
 import pytest
 
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
-from helios_gateway.backend import BackendExtensions, RecordingResult
+from helios_gateway.backend import BackendExtensions
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.http import recording_queue, rest
 from helios_gateway.http.recording_queue import MAX_PER_LOGIN, QueueFullError, RecordingQueue
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_protocol.endpoints import RecordingResult
 from tests.support.gateway import log_in
 from tests.support.waiting import until
 

@@ -9,8 +9,8 @@ import pytest
 from helios_desktop import api
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
-from helios_gateway.backend import RecordingResult
 from helios_gateway.gateway import Gateway
+from helios_protocol.endpoints import RecordingResult
 from tests.support.command_line import run
 from tests.support.recorder import running_recorder
 

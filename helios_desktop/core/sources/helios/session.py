@@ -22,7 +22,6 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.sources.helios.client import (
     CLOSE_TIMEOUT_S,
-    PARTIAL_HISTORY,
     TOO_BIG,
     GatewayClient,
     RestResponse,
@@ -61,6 +60,7 @@ from helios_desktop.core.sources.helios.topic_filter import TopicFilter
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.source import SessionOptions
+from helios_protocol.endpoints import RecordingResult
 from helios_protocol.messages import Body
 from helios_protocol.subscription import PING_FRAME, subscribe_frame
 from helios_protocol.timestamps import NS, EpochNs
@@ -290,7 +290,7 @@ class HeliosSession:
             self._last_poll = poll
             self._add_input(poll)
 
-    async def download_recording(self, since_ns: EpochNs, until_ns: EpochNs, path: Path) -> bool:
+    async def download_recording(self, since_ns: EpochNs, until_ns: EpochNs, path: Path) -> RecordingResult:
         """Download a time range of the gateway's recording with the session's token.
 
         Args:
@@ -298,24 +298,13 @@ class HeliosSession:
             until_ns: End of the range, at most `MAX_RECORDING_NS` after the start.
             path: The file to create or replace.
 
-        Returns:
-            True if the file was written, or False if nothing was recorded in the range.
-
         Raises:
             CallError: The session is not running, or the request failed.
             OSError: The file cannot be written.
         """
         if self._running is None:
             raise CallError(Failure(Cause.UNREACHABLE, "not connected"))
-
-        gateway = self._running.gateway
-        gateway.has_partial_download = False
-        has_data = await gateway.download_recording(self._connection.token, since_ns, until_ns, path)
-        if gateway.has_partial_download:
-            if not has_data:  # the range must stay marked as not fetched
-                raise CallError(Failure(Cause.SERVER_ERROR, PARTIAL_HISTORY))
-            _log.warning("%s: %s", self._name, PARTIAL_HISTORY)
-        return has_data
+        return await self._running.gateway.download_recording(self._connection.token, since_ns, until_ns, path)
 
     def reconnect_now(self) -> None:
         """Connect immediately, even during backoff or after a failure that stopped retries, such as a wrong password.

@@ -32,10 +32,19 @@ class Presence(Struct, frozen=True):
     Attributes:
         configuration: Digest of the recorder's configured cluster names.
         watched: Monitoring quality for each assigned cluster, keyed by the cluster's name in NATS.
+        alerting: The clusters for which the recorder holds the lease and has open alerts.
+        unstored: The clusters with recent history that the recorder has yet to upload.
     """
 
     configuration: str
     watched: dict[str, WatchQuality]
+    alerting: frozenset[str] = frozenset()
+    unstored: frozenset[str] = frozenset()
+
+    def changed_clusters(self, old: "Presence") -> set[str]:
+        """Return the clusters whose assignment or lease may have changed since `old`."""
+        requalified = {cluster for cluster, _quality in self.watched.items() ^ old.watched.items()}
+        return requalified | (self.alerting ^ old.alerting)
 
 
 def should_watch(recorder: str, cluster: str, live: Mapping[str, Presence]) -> bool:
@@ -43,7 +52,7 @@ def should_watch(recorder: str, cluster: str, live: Mapping[str, Presence]) -> b
 
     Rendezvous hashing ranks the recorders configured for the cluster, and the top two start monitoring it. A recorder
     that drops out of the top two keeps monitoring until two higher-ranked recorders have taken over. Both must first
-    have at least as good a view of the cluster (`WatchQuality`).
+    have at least as good a view of the cluster (`WatchQuality`), and its open alerts must be resolved.
 
     Args:
         recorder: The name of a recorder that has the cluster in its configuration.
@@ -51,6 +60,8 @@ def should_watch(recorder: str, cluster: str, live: Mapping[str, Presence]) -> b
         live: All live recorders by name, including `recorder`.
     """
     own = live[recorder]
+    if cluster in own.alerting:
+        return True
     own_rank = _rank(recorder, cluster)
 
     def replaces(other: Presence) -> bool:
@@ -65,14 +76,19 @@ def should_watch(recorder: str, cluster: str, live: Mapping[str, Presence]) -> b
 def watchers(cluster: str, live: Mapping[str, Presence]) -> list[str]:
     """Return the names of the recorders monitoring a cluster. The first holds the cluster's alert lease.
 
-    The recorder with the best view of the cluster (`WatchQuality`) comes first, and rendezvous hashing breaks ties.
+    The recorder with the best view of the cluster (`WatchQuality`) comes first. Among equals, the sender of open
+    alerts keeps the lease, because a newcomer has missed part of the incident. Rendezvous hashing breaks other ties.
 
     Args:
         cluster: The cluster's name in NATS, such as "helios-prod".
         live: The presence of each live recorder, by name.
     """
+
+    def priority(name: str) -> tuple[WatchQuality, bool, bytes]:
+        return live[name].watched[cluster], cluster in live[name].alerting, _rank(name, cluster)
+
     names = (name for name, presence in live.items() if cluster in presence.watched)
-    return sorted(names, key=lambda name: (live[name].watched[cluster], _rank(name, cluster)), reverse=True)
+    return sorted(names, key=priority, reverse=True)
 
 
 def _rank(recorder: str, cluster: str) -> bytes:

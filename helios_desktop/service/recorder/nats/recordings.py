@@ -32,7 +32,7 @@ from helios_desktop.core.recordings.saving import concatenate, save
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.service.recorder.nats.client import MALFORMED, NatsConnection
 from helios_desktop.service.recorder.nats.storage import FAILURES
-from helios_gateway.backend import RecordingResult
+from helios_protocol.endpoints import RecordingResult
 from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import error_name
 
@@ -118,6 +118,11 @@ class SharedRecordings:
         """
         if journal.exists():
             self._add(cluster, journal, _HOURS)
+
+    def unstored_clusters(self) -> frozenset[str]:
+        """Return the clusters whose current or previous hour is queued for upload."""
+        previous_hour = time.time_ns() // HOUR_NS - 1
+        return frozenset(cluster for hour, cluster, _journal in self._pending if hour >= previous_hour)
 
     def _add(self, cluster: str, journal: Path, past_hours: int) -> None:
         hour = time.time_ns() // HOUR_NS

@@ -47,3 +47,15 @@ def test_shares_are_even_and_move_only_to_new_recorder() -> None:
 
     assert all(450 < count < 550 for count in Counter(name for name, _number in shares("abcd")).values())
     assert {name for name, _number in shares("abcde") - shares("abcd")} == {"e"}
+
+
+@given(fleets)
+def test_sender_of_open_alerts_keeps_the_lease_among_equals(live: dict[str, Presence]) -> None:
+    live["sender"] = Presence("new", {"orders": BEST}, alerting=frozenset({"orders"}))
+    assert should_watch("sender", "orders", live)
+    assert watchers("orders", live)[0] == "sender"
+
+
+def test_sender_without_data_loses_the_lease() -> None:
+    sender = Presence("new", {"orders": WatchQuality(has_data=False, is_warm=True)}, alerting=frozenset({"orders"}))
+    assert watchers("orders", {"sender": sender, "other": Presence("new", {"orders": BEST})})[0] == "other"

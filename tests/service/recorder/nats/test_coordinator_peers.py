@@ -21,6 +21,20 @@ def test_silent_peer_expires_unless_reader_stalled() -> None:
     assert not peers.live
 
 
+def test_silent_peer_is_remembered_until_it_returns_or_its_key_expires() -> None:
+    peers = Peers()
+    for name in "ab":
+        peers.renew(name, ALIVE, 0)
+    for now_s in range(30):
+        peers.expire(now_s)
+    assert peers.lost.keys() == {"a", "b"}
+    peers.renew("a", ALIVE, 30)
+    assert peers.lost.keys() == {"b"}
+    for now_s in range(30, 70):
+        peers.expire(now_s)
+    assert "b" not in peers.lost
+
+
 @pytest.mark.parametrize("data", [b"", b"damaged", pack([]), pack({"configuration": "same", "watched": {"orders": 1}})])
 def test_peer_with_deleted_or_damaged_key_is_ignored(data: bytes) -> None:
     peers = Peers()
