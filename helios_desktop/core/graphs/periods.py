@@ -12,7 +12,7 @@ from helios_protocol.timestamps import EpochNs
 
 
 class SeriesSource(Protocol):
-    """Read-only mapping of keys to time series, such as a `SeriesStore` or `RecordedSeries`."""
+    """Read-only mapping of keys to time series, such as a `SeriesStore` or a dict."""
 
     def keys(self) -> Collection[SeriesKey]:
         """Return the keys of all series."""

@@ -1,7 +1,7 @@
 """Load graph samples for a time range from a recording, a live monitor or a replay."""
 
 import math
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Final, NamedTuple
@@ -159,7 +159,7 @@ def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) ->
     for part in reversed(list(recorded_runs(reader, since_ns, until_ns))):
         rows = (row for block in reversed(part.blocks) for row in reversed(block()))
         series, is_reduced = series_of(rows, budget_bytes)
-        budget_bytes -= series.size_bytes
+        budget_bytes -= sum(samples.times_s.nbytes + samples.values.nbytes for samples in series.values())
 
         roles = all_roles(reader, part.run, part.since_ns, part.state)
         periods.append(
@@ -174,7 +174,7 @@ def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) ->
     return periods[::-1]
 
 
-def series_of(rows: Iterable[SampleRow], budget_bytes: int = MAX_BYTES) -> tuple["RecordedSeries", bool]:
+def series_of(rows: Iterable[SampleRow], budget_bytes: int = MAX_BYTES) -> tuple[dict[SeriesKey, Samples], bool]:
     """Decode the samples from consecutive checkpoints, skipping corrupt data.
 
     Args:
@@ -193,32 +193,14 @@ def series_of(rows: Iterable[SampleRow], budget_bytes: int = MAX_BYTES) -> tuple
                 row.samples, is_after_gap=row.is_after_hole, only_extremes=budget_bytes < 0
             ):
                 tails.setdefault(key, []).append(tail)
-    return RecordedSeries(tails), budget_bytes < 0
 
-
-class RecordedSeries:
-    """A `SeriesSource` for recorded samples, which assembles each series on first access.
-
-    Args:
-        tails: The fragments of each series as stored in the checkpoints, newest first.
-    """
-
-    def __init__(self, tails: dict[SeriesKey, list[SeriesTail]]) -> None:
-        self._tails = tails
-        self._joined: dict[SeriesKey, Samples | None] = dict.fromkeys(sorted(tails))
-        self.size_bytes = sum(len(tail.times) + len(tail.values) for group in tails.values() for tail in group)
-
-    def keys(self) -> Collection[SeriesKey]:
-        """Return the keys of all series."""
-        return self._joined.keys()
-
-    def get(self, key: SeriesKey, /) -> Samples | None:
-        """Return a series' samples, or None if it is unknown or corrupt."""
-        if key in self._tails:
-            with suppress(ValueError):
-                times_s, values, breaks_s, ends_s = concatenate_tails(self._tails.pop(key)[::-1])
-                self._joined[key] = Samples(times_s, values, np.array(breaks_s), ends_s)
-        return self._joined.get(key)
+    series = {}
+    for key in sorted(tails):
+        check_cancelled()
+        with suppress(ValueError):
+            times_s, values, breaks_s, ends_s = concatenate_tails(tails.pop(key)[::-1])
+            series[key] = Samples(times_s, values, np.array(breaks_s), ends_s)
+    return series, budget_bytes < 0
 
 
 def read_message(reader: JournalReader, key: SeriesKey, at_ns: EpochNs) -> tuple[Observation, str] | None:
