@@ -31,8 +31,10 @@ from tests.support.spec_server import spec_server
 from tests.tools.benchmarks.figure import Figure, Peer
 from tests.tools.benchmarks.process import ROOT
 from tests.tools.benchmarks.week import hour_length_s, week_journals
+from tests.tools.benchmarks.whole_program import assert_drawn
 
-WORDS: Final = ("leader", "failed", "absent", "")
+WORDS: Final = {"leader": True, "failed": True, "absent": False, "": True}
+"""Search terms, and whether they find rows."""
 _NIGHT: Final = "HELIOS_BENCH_NIGHT"
 _TICK_MS: Final = 10
 _Steps = Generator[int, None, float]
@@ -116,13 +118,6 @@ def _cost_s(window: MainWindow, act: Callable[[], object]) -> _Steps:
     return time.process_time() - begun_s
 
 
-def _slowest_s(window: MainWindow, acts: Iterator[Callable[[], object]]) -> _Steps:
-    slowest_s = 0.0
-    for act in acts:
-        slowest_s = max(slowest_s, (yield from _cost_s(window, act)))
-    return slowest_s
-
-
 def _use(window: MainWindow, night_ns: Sequence[int]) -> Iterator[int]:
     """Simulate a user and print the results as JSON. Without times to seek to, measure only startup."""
     header = window.panels.timeline.header
@@ -143,11 +138,23 @@ def _use(window: MainWindow, night_ns: Sequence[int]) -> Iterator[int]:
         timer.timeout.connect(lambda: ticks.append(time.perf_counter()))
         timer.start()
         header.focus_search()
-        usage["search"] = yield from _slowest_s(window, (partial(search, word) for word in WORDS))
-        usage["range"] = yield from _slowest_s(window, (partial(time_range.follow, s) for s in (*LENGTHS_S, 43_200)))
         costs_s = list[float]()
+        for word, is_present in WORDS.items():
+            costs_s.append((yield from _cost_s(window, partial(search, word))))
+            assert bool(window.panels.timeline.page.rows) is is_present, word
+        usage["search"] = max(costs_s)
+
+        costs_s = []
+        for length_s in (*LENGTHS_S, 43_200):
+            costs_s.append((yield from _cost_s(window, partial(time_range.follow, length_s))))
+        usage["range"] = max(costs_s)
+        assert_drawn(window.panels.charts, lines=2, points=10)
+
+        costs_s = []
         for at_ns in night_ns:
-            costs_s += [(yield from _cost_s(window, partial(window.panels.charts.pin_at, at_ns)))]
+            costs_s.append((yield from _cost_s(window, partial(window.panels.charts.pin_at, at_ns))))
+            assert window.view.navigator.selected is not None
+            assert not window.view.missing, window.view.missing
         usage["seek"] = fmean(costs_s)
         yield from _cost_s(window, window.view.navigator.go_live)
         timer.stop()

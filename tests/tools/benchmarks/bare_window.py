@@ -39,6 +39,11 @@ class BareWindow:
         self.view.resize(size)
         self.view.show()
 
+    @property
+    def points(self) -> int:
+        """The number of points in all lines."""
+        return len(self._curves) * _SAMPLES
+
     def redraw(self) -> None:
         """Scroll to the current time, with new samples."""
         times_s = time.time() - np.arange(_SAMPLES)[::-1]
@@ -54,5 +59,5 @@ if __name__ == "__main__":
     timer = QTimer(interval=1_000)
     timer.timeout.connect(window.redraw)
     timer.start()
-    print("ready", flush=True)
+    print(window.points, flush=True)
     app.exec()

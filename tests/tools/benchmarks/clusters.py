@@ -19,9 +19,10 @@ from pathlib import Path
 from statistics import mean
 from typing import Final
 
-from aiohttp import ClientError, web
+from aiohttp import ClientError, ClientSession, web
 from aiohttp.test_utils import TestServer
 
+from helios_desktop.core.model.observation import MAX_SLOWDOWN
 from helios_system.tasks import in_background
 from tests.support.etcd.cluster import HOSTS, Cluster, EtcdError, create_certificates, free_port
 from tests.support.etcd.metrics_cache import cached_metrics
@@ -49,10 +50,10 @@ class _Recording:
     pid: int
     journals: Path
 
-    def observations(self) -> list[int]:
-        """Return the number of observations in each healthy cluster's journal."""
+    def observations(self, name: str = "calm") -> list[int]:
+        """Return the number of observations in the journal of each cluster whose name contains `name`."""
         counts = []
-        for path in self.journals.glob("*calm*.journal"):
+        for path in self.journals.glob(f"*{name}*.journal"):
             with closing(sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True)) as journal:
                 is_created = journal.execute("SELECT 1 FROM sqlite_schema WHERE name = 'chunk'").fetchone()
                 select = "SELECT coalesce(max(last_seq), 0) FROM chunk" if is_created else "SELECT 0"
@@ -142,6 +143,26 @@ async def _per_cent_of_a_core(pids: Sequence[int], seconds: float) -> list[float
     return [100 * (cpu_s(pid) - spent) / (time.monotonic() - since_s) for pid, spent in zip(pids, before, strict=True)]
 
 
+@asynccontextmanager
+async def _polling(gateway: _Recording, clusters: int, share: float) -> AsyncIterator[None]:
+    """Assert that the gateway makes at least this share of each cluster's polls during a long enough block."""
+    before = await asyncio.to_thread(gateway.observations)
+    since_s = time.monotonic()
+    yield
+    # The journal also has a tick per second, and is written a little later.
+    least = (1 + share * _POLLS_PER_S) * (time.monotonic() - since_s - 3)
+    counts = [new - old for new, old in zip(await asyncio.to_thread(gateway.observations), before, strict=True)]
+    assert len(counts) == clusters
+    assert min(counts) >= least, counts
+
+
+async def _scrapes(address: str) -> int:
+    """Return the number of successful scrapes that Prometheus has stored."""
+    query = {"query": "sum(sum_over_time(up[1h])) or vector(0)"}
+    async with ClientSession() as http, http.get(f"http://{address}/api/v1/query", params=query) as response:
+        return int((await response.json())["data"]["result"][0]["value"][1])
+
+
 async def _one(folder: Path, *, is_tiny: bool) -> list[Figure]:
     async with _etcd(folder) as (cluster, profile):
         job = {
@@ -153,17 +174,18 @@ async def _one(folder: Path, *, is_tiny: bool) -> list[Figure]:
         config = folder / "prometheus.yml"
         config.write_text(json.dumps({"global": {"scrape_interval": "1s"}, "scrape_configs": [job]}))
         options = (f"--config.file={config}", f"--storage.tsdb.path={folder / 'tsdb'}")
+        address = f"127.0.0.1:{free_port()}"
         async with (
-            _process(
-                PROMETHEUS, *options, f"--web.listen-address=127.0.0.1:{free_port()}", stderr=subprocess.DEVNULL
-            ) as prometheus,
+            _process(PROMETHEUS, *options, f"--web.listen-address={address}", stderr=subprocess.DEVNULL) as prometheus,
             _gateway(_calm(profile, 1)) as gateway,
         ):
             await asyncio.sleep(0 if is_tiny else 5)  # Prometheus finds its targets after 5 s
-            gateway_cpu, prometheus_cpu = await _per_cent_of_a_core(
-                [gateway.pid, prometheus.pid], 1 if is_tiny else SECONDS
-            )
+            async with _polling(gateway, 1, share=0.9):
+                gateway_cpu, prometheus_cpu = await _per_cent_of_a_core(
+                    [gateway.pid, prometheus.pid], 1 if is_tiny else SECONDS
+                )
             memory = Peer("Prometheus", resident_mib(prometheus.pid))
+            assert is_tiny or await _scrapes(address) >= 0.9 * len(cluster.members) * SECONDS
             return [
                 Figure(
                     "Recorder with one etcd cluster: CPU",
@@ -182,7 +204,8 @@ async def _many(folder: Path, *, is_tiny: bool) -> list[Figure]:
     count, seconds = (2, 1) if is_tiny else (MANY, SECONDS)
     async with _etcd(folder, caches_metrics=True) as (_cluster, profile), _gateway(_calm(profile, count)) as gateway:
         await asyncio.sleep(seconds)  # until the recorder has found its pace
-        (gateway_cpu,) = await _per_cent_of_a_core([gateway.pid], seconds)
+        async with _polling(gateway, count, share=1 / MAX_SLOWDOWN):
+            (gateway_cpu,) = await _per_cent_of_a_core([gateway.pid], seconds)
         memory_mib = resident_mib(gateway.pid)
     growth_mib = float(output("clusters_memory", "0.02" if is_tiny else "0.5"))
     return [
@@ -223,7 +246,7 @@ async def _isolation(folder: Path, *, is_tiny: bool) -> list[Figure]:
             "hanging": await _hostile(stack, "trickle", 1),
             "flooding": await _hostile(stack, "largest metrics", members),
         }
-        await asyncio.gather(
+        _alone, troubled = await asyncio.gather(
             stack.enter_async_context(_gateway(stable_profiles, str(webhook.make_url("/alone")))),
             stack.enter_async_context(_gateway(stable_profiles | faulty_profiles, str(webhook.make_url("/troubled")))),
         )
@@ -231,6 +254,8 @@ async def _isolation(folder: Path, *, is_tiny: bool) -> list[Figure]:
         fault_s = time.monotonic()
         follower.kill()
         await until(lambda: all(len(times) == count for times in arrived_s.values()))
+        (flood_count,) = await asyncio.to_thread(troubled.observations, "flooding")
+        assert flood_count > members, "the flooding server was not polled"
     baseline_s, disturbed_s = (mean(times.values()) - fault_s for times in arrived_s.values())
     measure = "Alert delay next to hostile clusters"
     return [Figure(measure, disturbed_s, "s", peer=Peer("an undisturbed recorder", baseline_s))]

@@ -17,6 +17,7 @@ import msgspec
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.retention import RetentionLimits
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import (
     ConnectionChange,
     Kind,
@@ -38,6 +39,7 @@ from helios_gateway.simulation.engine.raft_interface import Put, RaftSettings
 from helios_protocol.timestamps import NS
 from tests.replays.simulation.gateway import START_NS, STATUS_PERIOD_S, Gateway
 from tests.replays.simulation.session import RecordingMonitor
+from tests.support.files import observations_in
 from tests.tools.benchmarks.figure import Figure
 
 SOURCES: Final = ("the Go gateway", "the demo gateway", "etcd")
@@ -160,6 +162,8 @@ async def record(path: Path, source: str, hours: float) -> None:
             await monitor.flush_recording()
     await monitor.flush_recording()
     assert await monitor.close_recording() == 0, "observations were lost"
+    assert monitor.state.health.level is Health.HEALTHY, monitor.state.health.headline
+    assert observations_in(path) > count * (1 + 3 / STATUS_PERIOD_S), "a tick per second, and three nodes' statuses"
 
 
 def measure(is_tiny: bool) -> list[Figure]:

@@ -92,6 +92,7 @@ async def _cost(count: int, profiles: _Profiles, seconds: float, checks: int) ->
         cpu = await clusters._per_cent_of_a_core(pids, seconds)
         expected_count = 2 * len(profiles) * (1 + clusters._POLLS_PER_S / _PERIOD_S) * (time.monotonic() - since_s)
         recorded_count = await _observations(recorders) - before
+        assert seconds < _PERIOD_S or recorded_count > expected_count / 2, "most polls were skipped"
         # Skipped polls must not make a recorder look cheaper.
         return mean(cpu) * expected_count / max(1, recorded_count)
 

@@ -160,12 +160,13 @@ def cpu_per_delivery_us(kind: str, clients: int, messages: int) -> float:
 def loss(is_tiny: bool) -> list[Figure]:
     """Count the messages that other clients lose while one client never reads."""
     clients, messages = (2, 5) if is_tiny else (2_000, 100)
-    with serving("gateway") as server, connect(server, receive_bytes=4096):
+    with serving("gateway") as server, connect(server, receive_bytes=4096) as stalled:
         server.send(f"pace 500 0.01 {0.01 if is_tiny else 1}")  # 10 MB fill its buffers and its queue
         server.cpu_s()
         with Crowd(server, clients) as crowd:
             server.send(f"pace 1 0.1 {messages / 10}")
             crowd.read_until(clients * messages)
             server.cpu_s()
+        assert stalled.recv(1, socket.MSG_DONTWAIT), "the client that never reads was sent nothing"
     lost_count = clients * messages - crowd.total
     return [Figure(f"Lost by {clients:,} clients while one never reads", lost_count, "messages", most=0)]

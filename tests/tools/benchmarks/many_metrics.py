@@ -70,6 +70,9 @@ async def _print_size(folder: Path, metrics: int, periods: int) -> None:
         if number % 20 == 0:
             await monitor.flush_recording()
     print(own_mib())
+    received = monitor.state.observers["node1"].report.metrics
+    assert received is not None
+    assert len(received.value.metrics) == metrics
     assert await monitor.close_recording() == 0
 
 

@@ -65,7 +65,7 @@ arguments = sys.argv[1:]
 
 def is_complete(window):
     panels = window.panels
-    has_graphs = any(placed.graph.lines for placed in panels.charts.drawn)
+    has_graphs = any(len(line.points.x) > 1 for placed in panels.charts.drawn for line in placed.graph.lines)
     return has_graphs and panels.timeline.model.rowCount()
 
 def opened(window):
