@@ -32,18 +32,17 @@ _FOLDER: Final = FIXTURES / "scenes"
 _IS_RENEWING: Final = bool(os.environ.get("HELIOS_NEW_SCENES"))
 _ROLE: Final = Qt.ItemDataRole
 # Other versions of Qt and FreeType round and smooth a little differently.
-_SHIFT_PX: Final = 2
+_SHIFTS: Final = range(-2, 3)
+_TINT: Final = 6
 _SHADE: Final = 70
 _ODD_PIXELS: Final = 12
 
 Pixels = npt.NDArray[np.int16]
 
 
-def check_scene(name: str, *parts: QWidget, picture: QWidget | None = None) -> None:
-    """Assert that the text of `parts` and the pixels of `picture` match the named snapshot."""
+def check_scene(name: str, *parts: QWidget) -> None:
+    """Assert that the text of `parts` matches the named snapshot."""
     check_text(name, scene_lines(*parts))
-    if picture is not None:
-        check_picture(name, picture.grab().toImage())
 
 
 def scene_lines(*parts: QWidget) -> list[str]:
@@ -66,11 +65,21 @@ def check_picture(name: str, image: QImage) -> None:
     """Assert that the image matches the named snapshot within the tolerance."""
     if _IS_RENEWING:
         image.save(str(_FOLDER / f"{name}.png"))
+    assert matches_picture(name, image), name
+
+
+def matches_picture(name: str, image: QImage) -> bool:
+    """Return whether the image has the same lines and the same faint bands as the named snapshot."""
     new = _pixels(image)
     reference = _pixels(QImage(str(_FOLDER / f"{name}.png")))
-    assert new.shape == reference.shape, name
-    odd = np.argwhere(_unmatched(new, reference) | _unmatched(reference, new))
-    assert len(odd) <= _ODD_PIXELS, f"{name} differs between (y, x) = {odd.min(axis=0)} and {odd.max(axis=0)}"
+    if new.shape != reference.shape:
+        return False
+
+    is_tinted = np.abs(new - reference).max(axis=2) > _TINT
+    for axis in (0, 1):  # letters that are smoothed differently never fill an area
+        is_tinted = np.logical_and.reduce([np.roll(is_tinted, shift, axis) for shift in _SHIFTS])
+    odd_pixels = _unmatched(new, reference) | _unmatched(reference, new) | is_tinted
+    return int(odd_pixels.sum()) <= _ODD_PIXELS
 
 
 def _pixels(image: QImage) -> Pixels:
@@ -81,7 +90,7 @@ def _pixels(image: QImage) -> Pixels:
 def _unmatched(picture: Pixels, other: Pixels) -> npt.NDArray[np.bool_]:
     """Return a mask of the pixels in `picture` that are much brighter than all nearby pixels in `other`."""
     for axis in (0, 1):
-        other = np.maximum.reduce([np.roll(other, shift, axis) for shift in range(-_SHIFT_PX, _SHIFT_PX + 1)])
+        other = np.maximum.reduce([np.roll(other, shift, axis) for shift in _SHIFTS])
     return np.asarray((picture > other + _SHADE).any(axis=2))
 
 

@@ -1,4 +1,4 @@
-"""Snapshot tests of all panels after each step of a user session on a cluster with recent faults."""
+"""Snapshot tests of a user session on a cluster with recent faults. Each step stores only the panels it changes."""
 
 import sys
 from collections.abc import AsyncIterator
@@ -7,20 +7,21 @@ from pathlib import Path
 
 import pytest
 from PySide6.QtCore import QPoint, Qt
-from PySide6.QtWidgets import QApplication, QMenu
+from PySide6.QtWidgets import QApplication, QMenu, QWidget
 
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.loader import RecordingLoader
 from helios_desktop.core.text.formatting import TimeStyle, time_text
 from helios_desktop.core.timeline.row import RowKind
+from helios_desktop.qt.graphs.plot import Plot
 from helios_desktop.qt.graphs.time_range import RangeDialog
 from helios_desktop.qt.navigation.view_context import ViewContext
-from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
-from tests.qt.scenes import check_picture, check_scene, check_text, scene_lines
+from tests.qt.scenes import check_picture, check_scene, check_text, matches_picture, scene_lines
 from tests.qt.settling import settle
 from tests.support.fakes import START_S, FakeCluster, show
 from tests.support.qt import user
@@ -39,7 +40,8 @@ def report(fake: FakeCluster, seconds: int, leader: str = "node2", slow_ms: floa
         age_s = round(fake.now_s - START_S)
         peers = {}
         for number, node in ((number, node) for number, node in enumerate(NODES) if node != but):
-            fake.status(node, leader=leader, term=4 + NODES.index(leader), commit=1_000 + 20 * age_s + age_s % 3 * 9)
+            commit = 1_000 + 20 * age_s + age_s % 3 * 9
+            fake.status(node, leader=leader, term=4 + NODES.index(leader), commit=commit, unapplied=2)
             fake.frame(node, "uptime", {"current_uptime": f"{3_600 * (number + 1) + age_s}s"})
             metrics = {"requests": ("counter", 7 * age_s), "sessions": ("gauge", number + age_s % 20)}
             fake.frame(
@@ -88,13 +90,12 @@ async def night(hidden_window: MainWindow, tmp_path: Path) -> AsyncIterator[Fake
     await fake.monitor.close_recording()
 
 
-async def check(window: MainWindow, name: str, *, keeps_pointer: bool = False) -> None:
-    panels = window.panels
+async def check(window: MainWindow, name: str, *panels: QWidget, keeps_pointer: bool = False) -> None:
+    """Compare the text of the panels that the last step changed."""
     if not keeps_pointer:
-        user.point(panels.header.cluster)
+        user.point(window.panels.header.cluster)
     await settle(window)
-    parts = panels.nodes, panels.charts, panels.timeline, panels.graph_list
-    check_scene(name, panels.header.range, panels.subscriptions, *parts, picture=panels.side.splitter.widget(0))
+    check_scene(name, *panels)
 
 
 def check_menu(name: str) -> QMenu:
@@ -112,17 +113,40 @@ def click_row(window: MainWindow, fragment: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("night")
+async def test_first_view(window: MainWindow) -> None:
+    panels = window.panels
+    await check(window, "first", panels.header.range, panels.nodes, panels.charts, panels.timeline, panels.graph_list)
+    check_picture("first", panels.charts.grab().toImage())
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("night")
+@pytest.mark.parametrize("step", ["_draw_regions", "_draw_lines"])
+async def test_picture_notices_what_is_missing(window: MainWindow, monkeypatch: pytest.MonkeyPatch, step: str) -> None:
+    async def matches_after_redraw() -> bool:
+        for theme in (LIGHT, DARK):
+            window.view.set_appearance(theme, TimeStyle.UTC)
+            await settle(window)
+        return matches_picture("first", window.panels.charts.grab().toImage())
+
+    user.point(window.panels.header.cluster)
+    assert await matches_after_redraw()
+    monkeypatch.setattr(Plot, step, lambda _plot: None)
+    assert not await matches_after_redraw()
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("night")
 async def test_from_a_spike_to_its_message(window: MainWindow) -> None:
     charts = window.panels.charts
-    await check(window, "first")
     user.click(charts, pixel_at_time(charts, SPIKE_S, 150))
     await settle(window)
     user.point(charts, pixel_at_time(charts, START_S + 80, 150))
-    await check(window, "pointer", keeps_pointer=True)
+    await check(window, "pointer", charts, keeps_pointer=True)
     table = charts.labels.tables[0]
     user.point(table)
     user.click_row(table, legend_cell(table, 2, 1))
-    await check(window, "message")
+    await settle(window)
     assert '"p99_value_ms": 900' in window.panels.inspector.text.plain_text
     size = window.size()
     window.view.navigator.open_page(None)
@@ -133,7 +157,7 @@ async def test_from_a_spike_to_its_message(window: MainWindow) -> None:
     window.resize(size)
     await settle(window)
     user.click_row(table, legend_cell(table, 0, 0))
-    await check(window, "isolated")
+    await check(window, "isolated", charts)
 
 
 @pytest.mark.slow
@@ -142,14 +166,14 @@ async def test_selection_survives_new_rows_and_export(window: MainWindow, night:
     click_row(window, "3 times")
     user.press(window, "Down")
     night.frame("node1", "peer_change", {"event_type": "promoted", "peer_id": "node3"})
-    await check(window, "group")
+    await check(window, "group", window.panels.timeline)
     user.click(window.panels.side.close_)
     header.focus_search()
     user.fill(header.search, "node3 -snapshot")
     user.press(window, "Return")
     await settle(window)
     user.click(header.chips.buttons[RowKind.ERRORS])
-    await check(window, "filter")
+    await check(window, "filter", window.panels.timeline)
     user.click(header.chips.more)
     check_menu("chip-menu").close()
     user.click(header.export)
@@ -157,7 +181,7 @@ async def test_selection_survives_new_rows_and_export(window: MainWindow, night:
     user.fill(dialog.path, "night.csv")
     user.press(dialog, "Tab")
     await settle(window)
-    check_scene("export", dialog, picture=dialog)
+    check_scene("export", dialog)
     dialog.reject()
 
 
@@ -170,11 +194,12 @@ async def test_silent_node_and_topic_that_is_off_do_not_look_live(window: MainWi
         night.sent_subscribe(node, night.monitor.topics)
     report(night, 25, but="node3")
     button.refresh()
-    check_scene("subscriptions", button, picture=button)
-    await check(window, "silent")
+    check_scene("subscriptions", button)
+    await check(window, "silent", window.panels.nodes, window.panels.graph_list)
     night.wait(40)
     window.resize(1_500, 900)
-    await check(window, "no-data")
+    await check(window, "no-data", window.panels.nodes)
+    check_picture("no-data", window.panels.charts.grab().toImage())
 
 
 @pytest.mark.slow
@@ -182,7 +207,7 @@ async def test_silent_node_and_topic_that_is_off_do_not_look_live(window: MainWi
 async def test_node_range_and_past_incident(window: MainWindow) -> None:
     charts = window.panels.charts
     user.click(window.panels.nodes.cards["node3"])
-    await check(window, "node")
+    await check(window, "node", charts)
     user.click(window.panels.nodes.cards["node3"])
     await settle(window)
     user.click(charts, pixel_at_time(charts, SPIKE_S, 150), user.RIGHT)
@@ -193,17 +218,18 @@ async def test_node_range_and_past_incident(window: MainWindow) -> None:
     check_scene("range", dialog)
     user.press(dialog, "Esc")
     click_row(window, "the leader")
-    await check(window, "incident")
+    await check(window, "incident", window.panels.header.range, window.panels.nodes)
 
 
 class Tour:
-    """Recorder of the on-screen changes after each user action, for a single comparison at the end."""
+    """Recorder of the changes in `panels` after each user action, for a single comparison at the end."""
 
-    def __init__(self, window: MainWindow) -> None:
+    def __init__(self, window: MainWindow, *panels: QWidget) -> None:
         self.window = window
         self.lines: list[str] = []
-        self._shown: list[str] = []
+        self._panels = panels
         QApplication.clipboard().clear()
+        self._shown = self._read()
 
     async def after(self, step: str) -> None:
         """Record a completed step and its effect."""
@@ -246,9 +272,7 @@ class Tour:
         )
         return [
             " | ".join(panels.header.headline),
-            *scene_lines(
-                panels.header.range, panels.header.pause, panels.nodes, charts, panels.timeline, panels.graph_list
-            ),
+            *scene_lines(panels.header.range, panels.header.pause, *self._panels),
             f"graphs from {since} to {until}, selected {selected_time}",
             f"top row {rows.verticalScrollBar().value()}",
             f"focus on {type(self.window.focusWidget()).__name__}",
@@ -259,9 +283,8 @@ class Tour:
 @pytest.mark.slow
 @pytest.mark.usefixtures("night")
 async def test_tour_of_the_graphs(window: MainWindow) -> None:
-    tour = Tour(window)
     charts = window.panels.charts
-    await tour.after("start")
+    tour = Tour(window, charts)
     tour.point_everywhere()
     user.click(charts, pixel_at_time(charts, SPIKE_S, 150))
     user.point(window.panels.header.cluster)
@@ -286,11 +309,10 @@ async def test_tour_of_the_graphs(window: MainWindow) -> None:
 
 @pytest.mark.slow
 async def test_tour_of_the_timeline(window: MainWindow, night: FakeCluster) -> None:
-    tour = Tour(window)
     timeline = window.panels.timeline
+    tour = Tour(window, timeline)
     header = timeline.header
     rows = timeline.rows
-    await tour.after("start")
     click_row(window, "3 times")
     await tour.press("Left", "Right", "Down", "Shift+Down", "Ctrl+C", "Esc")
     for title in ("Not latency_rise", "Copy raw", "Only node", "Since here", "Clear"):
@@ -321,17 +343,14 @@ async def test_tour_of_a_real_recording(
 ) -> None:
     monkeypatch.setattr(ViewContext, "present_ns", 1_900_000_000 * NS)  # the date of today would be left out
     window = hidden_window
-    tour = Tour(hidden_window)
+    tour = Tour(window, window.panels.nodes, window.panels.timeline)
     window.view.set_appearance(DARK, TimeStyle.UTC)
     window.resize(1_280, 800)
     window.show()
     replay, _warning = await RecordingLoader(tmp_path).open(real_recording(tmp_path, name), 0)
     window.view.navigator.open_file(replay)
     await tour.after("open")
-    page = window.panels.side.splitter.widget(0)
-    assert page is not None
-    check_picture(name, page.grab().toImage())
     tour.point_everywhere()
     await tour.press("Ctrl+Shift+G", "Ctrl+Shift+G", "Ctrl+G")
-    check_picture(f"{name}-incident", page.grab().toImage())
+    check_picture(name, window.panels.charts.grab().toImage())
     check_text(f"{name}-tour", tour.lines)
