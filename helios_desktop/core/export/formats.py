@@ -18,6 +18,7 @@ from helios_desktop.core.export.metadata import ExportMetadata
 from helios_desktop.core.export.summary import SIMULATED_NOTICE
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.system.terminal import escaped_controls
 from helios_desktop.core.text.formatting import moment, repeated_offset
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.json_codec import DECODE_ERRORS
@@ -85,7 +86,7 @@ def log_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
         message = {key: record[key] for key in keys if record.get(key)}
     additions = {key: record[key] for key in ("summary", "node", "nodes", "duration", "end") if record.get(key)}
     text = _GO_ESCAPED.sub(lambda match: _GO_ESCAPES[match[0]], _encode_sorted(message | additions).decode())
-    return f"{moment(row.at_ns // NS * NS, zone):%Y/%m/%d %H:%M:%S}{repeated_offset(row.at_ns, zone)} {text}\n"
+    return f"{moment(row.at_ns // NS * NS, zone):%Y/%m/%d %H:%M:%S}{repeated_offset(row.at_ns, zone)} {escaped_controls(text)}\n"
 
 
 def _received_message(event: Event | None) -> dict[str, Any] | None:

@@ -8,12 +8,15 @@ from typing import Final
 
 import pytest
 
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.reader import JournalReader
+from tests.core.journal.recording import a_run, recording
 from tests.core.journal.victim_processes import victims
 from tests.support.examples import IS_FUZZING
 from tests.support.journal_checks import check_journal_integrity
 from tests.support.systems import posix_processes
+from tests.support.waiting import until
 
 KILLS: Final = 200 if IS_FUZZING else 20
 LONG_EVERY: Final = 20
@@ -31,7 +34,8 @@ def test_killed_recorder_loses_at_most_the_last_second(tmp_path: Path) -> None:
     with victims() as launcher:
         for number in range(1, KILLS + 1):
             is_long = number % LONG_EVERY == 0
-            least, most = launcher.live(path, rng.uniform(1.5, 1.8) if is_long else rng.uniform(0.0, 0.15))
+            least, most = launcher.live(path, rng.randrange(250, 300) if is_long else rng.randrange(30))
+            assert least or not is_long
             count = written_by_last(path, seqs)
             assert least <= count <= most, f"kill {number}"
             seqs += count
@@ -41,6 +45,16 @@ def test_killed_recorder_loses_at_most_the_last_second(tmp_path: Path) -> None:
     with JournalReader(path) as reader:
         assert len(reader.runs()) == KILLS
         assert reader.extent().observations == reader.extent().events == seqs > KILLS
+
+
+async def test_writer_waits_at_most_a_quarter_of_a_second(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A busy machine can delay any write, so this checks the waits that the writer asks for."""
+    waits_s = list[float]()
+    async with recording(JournalAppender(tmp_path / "a.journal", a_run())) as live:
+        monkeypatch.setattr(live.appender._writer_thread._stop_requested, "wait", waits_s.append)
+        live.record(*live.stream.frames(5))
+        await until(lambda: live.appender.status.last_event == live.stream.next_event - 1)
+    assert max(waits_s) <= 0.25
 
 
 def written_by_last(path: Path, before: int) -> int:

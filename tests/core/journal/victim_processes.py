@@ -4,7 +4,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -21,14 +20,14 @@ class _Victims:
     def __init__(self, process: "subprocess.Popen[str]") -> None:
         self.process = process
 
-    def live(self, path: Path, life_s: float) -> tuple[int, int]:
-        """Start a recorder process and kill it. Return lower and upper bounds on the number of observations on disk."""
+    def live(self, path: Path, turns: int) -> tuple[int, int]:
+        """Kill a new recorder process after this many 5 ms turns. Return bounds on the observations on disk."""
         assert self.process.stdin is not None
         self.process.stdin.write(f"{path}\n")
         self.process.stdin.flush()
         pid = 0
         is_killed = False
-        kill_at = None
+        is_open = False
         puts: list[int] = []
         written_count = 0
         for fields in self._lines():
@@ -37,14 +36,14 @@ class _Victims:
                     pid = int(number)
                 case ["opened", how]:
                     assert how == "RECORDING"
-                    kill_at = time.monotonic() + life_s
+                    is_open = True
                 case ["put", seen]:
                     puts.append(int(seen))
                 case ["written", seen]:
                     written_count = max(written_count, int(seen))
                 case ["ended"]:
                     break
-            if pid and not is_killed and kill_at is not None and time.monotonic() >= kill_at:
+            if pid and not is_killed and is_open and len(puts) >= turns:
                 os.kill(pid, signal.SIGKILL)
                 is_killed = True
         assert is_killed

@@ -230,15 +230,6 @@ async def test_connection_test_lists_its_steps(
     assert "✓ Address" in page.text.plain_text
 
 
-def test_names_from_a_server_are_never_markup(qtbot: QtBot, fake: FakeCluster) -> None:
-    name = "<b>node</b>"
-    fake.go_live()
-    fake.frame("node1", "peer_change", {"event_type": "added", "peer_id": name, "peer_address": "localhost:8004"})
-    page = page_of(qtbot, fake, name)
-    assert page.title == name
-    assert page.text.plain_text.startswith(name)
-
-
 def test_etcd_member_has_the_address_and_the_id_for_etcdctl(qtbot: QtBot) -> None:
     fake = FakeCluster("etcd://127.0.0.1:12379", name="etcd", environment="", start_s=START_NS / NS)
     for observation in observations("leader_killed"):

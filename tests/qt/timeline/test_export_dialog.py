@@ -248,6 +248,18 @@ async def test_raw_export_respects_scope(qtbot: QtBot, replay: Replay, tmp_path:
     assert written_spy.at(0)[0] == f"Exported {count_text(count, 'raw message')} to {path}"
 
 
+async def test_result_warns_of_a_gap(qtbot: QtBot, live: FakeCluster, tmp_path: Path) -> None:
+    live.wait(60)
+    live.go_live()
+    dialog = open_dialog(qtbot, live.monitor, Query())
+    written_spy = QSignalSpy(dialog.written)
+    await until(dialog.save_button.isEnabled)
+
+    await save(dialog, tmp_path / "out.csv")
+
+    assert "gaps, the first at 2023-11-14 22:13:20 (the state of the cluster was not reported" in written_spy.at(0)[0]
+
+
 async def test_missing_folder_error_and_retry(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
     dialog = open_dialog(qtbot, monitor)
     path = tmp_path / "absent" / "out.jsonl"

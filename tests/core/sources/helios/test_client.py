@@ -85,7 +85,7 @@ async def test_download_replaces_file_and_reauthenticates(gateway: SmallGateway,
     gateway.rest[RECORDING_PATH] = deque([(401, "expired"), (200, content), (204, ""), (401, "expired")])
     async with served(gateway) as address:
         async with open_download(Endpoint(address, LOGIN), pytest.fail) as download:
-            assert [await download(0, 1, path), await download(1, 2, path)] == [True, False]
+            assert [(await download(start, start + 1, path)).has_data for start in (0, 1)] == [True, False]
         async with open_download(Endpoint(address, Credentials(token="given")), pytest.fail) as download:
             assert (await failure_of(download(0, 1, path))).cause is Cause.BAD_CREDENTIALS
     assert path.read_bytes() == content.encode()
