@@ -86,7 +86,8 @@ def log_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
         message = {key: record[key] for key in keys if record.get(key)}
     additions = {key: record[key] for key in ("summary", "node", "nodes", "duration", "end") if record.get(key)}
     text = _GO_ESCAPED.sub(lambda match: _GO_ESCAPES[match[0]], _encode_sorted(message | additions).decode())
-    return f"{moment(row.at_ns // NS * NS, zone):%Y/%m/%d %H:%M:%S}{repeated_offset(row.at_ns, zone)} {escaped_controls(text)}\n"
+    time = f"{moment(row.at_ns // NS * NS, zone):%Y/%m/%d %H:%M:%S}{repeated_offset(row.at_ns, zone)}"
+    return f"{time} {escaped_controls(text)}\n"
 
 
 def _received_message(event: Event | None) -> dict[str, Any] | None:

@@ -71,7 +71,8 @@ def test_csv_cell_is_never_a_formula(start: str) -> None:
     body = ServerError(hostile)
     event = Event(hostile, 5, hostile, hostile, hostile, body, Observation("o", 1, 5, Kind.FRAME, "x"))
     row = row_of(csv_line(event_row(0, event), event, UTC))
-    assert {row[key] for key in ("reported_by", "node", "type")} == {f"'{hostile}"}
+    assert {row[key] for key in ("reported_by", "node")} == {f"'{hostile}"}
+    assert row["type"] == (f"'{hostile}" if hostile.isprintable() else hostile.encode("unicode_escape").decode())
     assert not any(cell.startswith(STARTS) for cell in row.values())
 
 

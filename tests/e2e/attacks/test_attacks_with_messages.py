@@ -10,6 +10,7 @@ import pytest
 from tests.e2e.attacks.process import GatewayProcess, running, size
 from tests.e2e.attacks.wire import CONTINUATION, PING, PONG, TEXT, connected, fields, frame, opened
 from tests.e2e.attacks.witness import attacked
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
 
@@ -124,7 +125,9 @@ async def test_rejections_list_allowed_values(tmp_path: Path) -> None:
                 assert head.fields["allow"] == allowed_methods
         async with connected(gateway) as wire:
             assert (await wire.ask(fields(gateway, Origin="https://wall.example"))).status == 403
-        assert "https://wall.example is not allowed: to allow it, add it to allowed_origins" in gateway.log
+        await until(
+            lambda: "https://wall.example is not allowed: to allow it, add it to allowed_origins" in gateway.log
+        )
 
 
 @pytest.mark.parametrize("path", ["/api/auth/login", "/api/auth/refresh", "/api/demo/faults"])
