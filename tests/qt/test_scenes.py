@@ -131,7 +131,7 @@ async def test_picture_notices_what_is_missing(window: MainWindow, monkeypatch: 
 
     user.point(window.panels.header.cluster)
     assert await matches_after_redraw()
-    monkeypatch.setattr(Plot, step, lambda _plot: None)
+    monkeypatch.setattr(Plot, step, lambda _plot, _layout: None)
     assert not await matches_after_redraw()
 
 
