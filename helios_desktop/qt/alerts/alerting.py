@@ -1,9 +1,11 @@
 """Track alerts for all open clusters, including background clusters."""
 
 import asyncio
-from collections.abc import Callable
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
 from datetime import datetime
 from pathlib import Path
+from typing import NamedTuple
 
 from msgspec import Struct
 from PySide6.QtCore import QObject, Signal
@@ -48,6 +50,35 @@ class ClusterAlert(Struct, frozen=True):
     def is_open(self) -> bool:
         """True if the alert is still active, or if the user has not seen its incident yet."""
         return self.alert.until_ns is None or self.is_new
+
+
+class AlertCounts(NamedTuple):
+    """The alerts that need attention while one cluster is shown.
+
+    Attributes:
+        unseen: The shown cluster's incidents that the user missed.
+        elsewhere: The open alerts of other clusters.
+        by_cluster: Each cluster's missed incidents, plus its ongoing incidents unless it is shown.
+    """
+
+    unseen: int
+    elsewhere: int
+    by_cluster: Counter[OpenCluster]
+
+
+def count_open(alerts: Iterable[ClusterAlert]) -> int:
+    """Return the number of alerts that are active or were missed."""
+    return sum(alert.is_open for alert in alerts)
+
+
+def count_alerts(alerts: Sequence[ClusterAlert], shown: OpenCluster | None) -> AlertCounts:
+    """Count the alerts from the point of view of the shown cluster, if there is one."""
+    others = [alert for alert in alerts if alert.opened is not shown]
+    missed = Counter(alert.opened for alert in alerts if alert.is_new)
+    ongoing = Counter(
+        other.opened for other in others if other.alert.kind == "incident" and other.alert.until_ns is None
+    )
+    return AlertCounts(0 if shown is None else missed[shown], count_open(others), missed + ongoing)
 
 
 class Alerting(QObject):

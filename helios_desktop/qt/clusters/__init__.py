@@ -1,1 +1,1 @@
-"""Cluster switcher menu and the start page's list rows."""
+"""Cluster switcher menu, the *All clusters* page and the offer to open a recorder's clusters."""

@@ -1,1 +1,1 @@
-"""Main window, including its layout, banner, side panel and start page."""
+"""Main window: the layout of its panels, the banner, appearance and refresh throttling."""
