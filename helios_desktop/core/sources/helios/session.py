@@ -1,15 +1,12 @@
 """I/O driver for a gateway connection, which executes the `Connection` state machine's effects with aiohttp."""
 
 import asyncio
-import contextlib
 import logging
 from collections import deque
-from collections.abc import Iterator, MutableMapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Final
-from weakref import WeakKeyDictionary
 
 import aiohttp
 
@@ -21,12 +18,9 @@ from helios_desktop.core.model.observation import (
     connection_observation,
 )
 from helios_desktop.core.sources.helios.client import (
-    CLOSE_TIMEOUT_S,
-    TOO_BIG,
     GatewayClient,
     RestResponse,
 )
-from helios_desktop.core.sources.helios.codec import split_frame
 from helios_desktop.core.sources.helios.connection import Connection
 from helios_desktop.core.sources.helios.effects import (
     Announce,
@@ -53,16 +47,15 @@ from helios_desktop.core.sources.helios.effects import (
     Wake,
     parse_resume_cursor,
 )
-from helios_desktop.core.sources.helios.handover import MAX_WAITING_BYTES, Handover
+from helios_desktop.core.sources.helios.live_socket import LiveSocket
 from helios_desktop.core.sources.helios.rest import calls_for, token_expiry_s
-from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S, RECEIVE_TIMEOUT_S
-from helios_desktop.core.sources.helios.topic_filter import TopicFilter
+from helios_desktop.core.sources.helios.socket_renewal import SocketRenewal
+from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S
 from helios_desktop.core.sources.net.endpoint import Endpoint
-from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
+from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.source import SessionOptions
 from helios_protocol.endpoints import RecordingResult
 from helios_protocol.messages import Body
-from helios_protocol.subscription import PING_FRAME, subscribe_frame
 from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 from helios_system.tasks import shielded
@@ -70,24 +63,12 @@ from helios_system.timeouts import wait_at_most
 
 _log = logging.getLogger(__name__)
 
-SEND_TIMEOUT_S: Final = 10.0
 _PLAIN_PROTOCOL: Final = "helios"
 """WebSocket subprotocol for a regular gateway connection.
 
 The subprotocol that a server accepts shows whether it is a regular gateway or a relay, which forwards its own
 observations. Some servers, such as Node.js's `ws`, always accept the first subprotocol offered. This subprotocol must
 therefore be offered first, or those servers would be mistaken for relays.
-"""
-_CAUSES: Final = {
-    4401: Cause.LOGIN_EXPIRED,
-    4403: Cause.REVOKED,
-    4408: Cause.TOO_SLOW,
-    4426: Cause.UPDATE_NEEDED,
-    4429: Cause.TOO_MANY,
-}
-"""Failure causes for the demo gateway's WebSocket close codes.
-
-All other codes, including 1001 (Going Away), map to `SERVER_CLOSED`.
 """
 BURST_MESSAGES: Final = 256
 BURST_NS: Final = 2_000_000
@@ -100,104 +81,6 @@ MAX_SLEEP_S: Final = 5.0
 
 The event loop's clock may pause during a system suspend, so one long sleep could end well after the deadline.
 """
-
-
-@dataclass(slots=True)
-class LiveSocket:
-    """A session's open WebSocket, and its replacement during a token renewal.
-
-    Attributes:
-        epoch: The socket's ID in the `Connection` state machine. A replacement socket keeps the same ID.
-        ws: The socket in use.
-        opened_ns: Time at which the socket opened.
-        is_relay: Whether the server is a relay, which forwards its own observations of a cluster.
-        has_message: Whether a message has been received.
-        last_text: The last message forwarded to the monitor, or "". Provides the position to resume from.
-        topic_filter: Drops the messages of topics that are turned off.
-        renewal: Task that opens and reads `successor`, or None if no renewal is in progress.
-        successor: The socket that will replace `ws`, or None.
-        is_ready: Set while `successor` is open and has delivered a message.
-        handover: Merges the two streams of the latest renewal. None if there was no renewal or it failed.
-        unread: Messages not yet read from each socket's latest frame. One frame can contain several messages.
-        closing: Lock that serializes `close` calls.
-    """
-
-    epoch: int
-    ws: aiohttp.ClientWebSocketResponse
-    opened_ns: EpochNs
-    is_relay: bool = False
-    has_message: bool = False
-    last_text: str = ""
-    topic_filter: TopicFilter = field(default_factory=TopicFilter)
-    renewal: asyncio.Task[None] | None = None
-    successor: aiohttp.ClientWebSocketResponse | None = None
-    is_ready: asyncio.Event = field(default_factory=asyncio.Event)
-    handover: Handover | None = None
-    unread: MutableMapping[aiohttp.ClientWebSocketResponse, Iterator[str]] = field(default_factory=WeakKeyDictionary)
-    closing: asyncio.Lock = field(default_factory=asyncio.Lock)
-
-    async def send(self, text: str) -> None:
-        """Send a text frame. On failure, close the socket so that the read loop exits."""
-        try:
-            async with asyncio.timeout(SEND_TIMEOUT_S):
-                await self.ws.send_str(text)
-        except ConnectionResetError:
-            # The reader still has to receive the last messages and the close code; closing would discard them.
-            return
-        except (aiohttp.ClientError, OSError):
-            await self.close()
-
-    async def close(self) -> None:
-        """Close the socket and any replacement, with a timeout of `2 * CLOSE_TIMEOUT_S`. Safe to call repeatedly."""
-        async with self.closing:
-            await asyncio.gather(*(_close(ws) for ws in (self.ws, self.successor) if ws is not None))
-
-    async def receive(self, ws: aiohttp.ClientWebSocketResponse, gateway: GatewayClient) -> str | aiohttp.WSMessage:
-        """Wait for the next message on a socket.
-
-        Args:
-            ws: `self.ws` or `self.successor`.
-            gateway: Redacts the secrets in the message.
-
-        Returns:
-            The message text or, if the socket has closed, aiohttp's close or error frame (see `close_reason`).
-        """
-        while True:
-            messages = self.unread.get(ws)
-            if messages is not None:
-                message = next(messages, None)
-                if message is not None:
-                    return gateway.without_secrets(message)
-
-            try:
-                frame = await ws.receive()
-            except ConnectionResetError:
-                continue  # aiohttp could not answer a buffered ping, because the socket is closing
-            if frame.type not in {aiohttp.WSMsgType.TEXT, aiohttp.WSMsgType.BINARY}:
-                return frame
-            text = frame.data if isinstance(frame.data, str) else frame.data.decode("utf-8", "replace")
-            if self.is_relay:
-                return gateway.redactor.data(text)
-            self.unread[ws] = split_frame(text)
-
-    def close_reason(self, last: aiohttp.WSMessage) -> Failure:
-        """Convert the socket's final close or error frame to a `Failure`."""
-        if last.type is aiohttp.WSMsgType.CLOSE:
-            text = f"close code {last.data}"
-            if last.extra:
-                text += f": {last.extra}"
-            return Failure(_CAUSES.get(last.data, Cause.SERVER_CLOSED), detail_of(text))
-        if last.type is not aiohttp.WSMsgType.ERROR:
-            return Failure(Cause.SERVER_CLOSED, f"closed without a reason (code {self.ws.close_code})")
-        if isinstance(last.data, aiohttp.WebSocketError) and last.data.code == aiohttp.WSCloseCode.MESSAGE_TOO_BIG:
-            return Failure(Cause.MESSAGE_TOO_BIG, TOO_BIG)
-        return Failure(Cause.SERVER_CLOSED, detail_of(f"invalid message: {last.data}"))
-
-
-async def _close(ws: aiohttp.ClientWebSocketResponse) -> None:
-    with contextlib.suppress(aiohttp.ClientError, OSError):
-        async with asyncio.timeout(2 * CLOSE_TIMEOUT_S):
-            await ws.close()
 
 
 @dataclass(frozen=True, slots=True)
@@ -248,6 +131,7 @@ class HeliosSession:
         self._read_task: asyncio.Task[None] | None = None
         self._opening: asyncio.Task[aiohttp.ClientWebSocketResponse] | None = None
         self._socket: LiveSocket | None = None
+        self._renewal: SocketRenewal | None = None
 
     async def run(self) -> None:
         """Connect, and reconnect after failures, until cancelled or stopped. May only be called once.
@@ -396,7 +280,7 @@ class HeliosSession:
             case OpenSocket(epoch, token, since):
                 opening = running.gateway.open_socket(token, "" if since is None else str(since))
                 self._opening = asyncio.get_running_loop().create_task(opening)
-                group.create_task(self._run_socket(running.gateway, epoch, self._opening))
+                group.create_task(self._run_socket(running, epoch, self._opening))
             case Send() | CloseSocket():
                 socket = self._socket
                 if socket is not None and socket.epoch == effect.epoch:
@@ -423,8 +307,9 @@ class HeliosSession:
         else:
             _log.info("%s: authentication succeeded", self._name)
             self._add_input(TokenReceived(request.number, token))
-            if token.expires_in is not None or token_expiry_s(token.token) is not None:
-                self._start_renewal()
+            expires = token.expires_in is not None or token_expiry_s(token.token) is not None
+            if expires and self._renewal is not None and self._running is not None:
+                self._renewal.start()
 
     async def _read_rest(self, read: StartRead, gateway: GatewayClient) -> None:
         try:
@@ -457,12 +342,12 @@ class HeliosSession:
     # WebSocket
 
     async def _run_socket(
-        self, gateway: GatewayClient, epoch: int, opening: asyncio.Task[aiohttp.ClientWebSocketResponse]
+        self, running: _RunResources, epoch: int, opening: asyncio.Task[aiohttp.ClientWebSocketResponse]
     ) -> None:
         """Wait for a WebSocket to open, then read from it until it closes.
 
         Args:
-            gateway: Redacts secrets in the messages and the close reason.
+            running: The task group, and the client that redacts the messages and the close reason.
             epoch: The socket's ID in the `Connection` state machine.
             opening: The task that is opening the socket.
         """
@@ -476,101 +361,29 @@ class HeliosSession:
 
         self._opening = None
         socket = LiveSocket(epoch, ws, self._now_ns(), is_relay=ws.protocol in self._options.relay_protocols)
+        gateway = running.gateway
+        renewal = SocketRenewal(socket, self._connection, gateway, running.group, self._options)
         self._socket = socket
+        self._renewal = renewal
         self._options.on_clusters(gateway.recorder_clusters)
         self._add_input(SocketOpened(epoch))
 
-        reason = await self._read_socket(socket, gateway)
-        while await self._switch_to_successor(socket):
-            reason = await self._read_socket(socket, gateway)
+        reason = await self._read_socket(socket, renewal, gateway)
+        while (buffered := await renewal.switch()) is not None:
+            for text in buffered:
+                self._forward(socket, text, self._now_ns())
+            self.subscribe(self._connection.topics)
+            reason = await self._read_socket(socket, renewal, gateway)
 
         reason = Failure(reason.cause, gateway.redactor.detail(reason.detail))
         await socket.close()
         self._socket = None
+        self._renewal = None
         self._add_input(SocketClosed(epoch, reason, parse_resume_cursor(socket.last_text)))
 
     def _on_bytes(self, size: int) -> None:
         if self._connection.accept_bytes(size, self._now_ns()):
             self._add_input(Wake())
-
-    def _start_renewal(self) -> None:
-        """Start switching to a new socket that uses the renewed token.
-
-        Some gateways close a socket when its token expires, so switching beforehand avoids losing messages. Relays and
-        gateways that send sequence numbers can resume their streams after a reconnect, so their sockets are not
-        replaced.
-        """
-        socket = self._socket
-        running = self._running
-        if socket is None or running is None or socket.renewal is not None or self._connection.phase is not Phase.LIVE:
-            return
-        if not socket.is_relay and parse_resume_cursor(socket.last_text) is None:
-            socket.handover = Handover()
-            socket.renewal = running.group.create_task(self._renew(socket, socket.handover, running.gateway))
-
-    async def _renew(self, socket: LiveSocket, handover: Handover, gateway: GatewayClient) -> None:
-        """Open the replacement socket and buffer its messages until the switch. On failure, keep the old socket."""
-        cause = Cause.SERVER_CLOSED
-        try:
-            ws = await gateway.open_socket(self._connection.token, "")
-            socket.successor = ws
-            async with asyncio.timeout(RECEIVE_TIMEOUT_S) as silence:
-                await ws.send_str(subscribe_frame(self._connection.topics))
-                await ws.send_str(PING_FRAME)
-                while isinstance(text := await socket.receive(ws, gateway), str):
-                    handover.add_new(text, self._now_ns())
-                    if handover.waiting_bytes > MAX_WAITING_BYTES:
-                        raise CallError(Failure(Cause.TOO_SLOW))  # noqa: TRY301 - shares the error handling below
-                    if not socket.is_ready.is_set():
-                        silence.reschedule(None)
-                        socket.is_ready.set()
-                        await socket.send(PING_FRAME)  # the pong follows any messages unique to the old socket
-                    await asyncio.sleep(0)
-        except CallError as error:
-            cause = error.failure.cause
-        except (aiohttp.ClientError, OSError):
-            cause = Cause.UNREACHABLE
-
-        _log.warning("%s: the socket with the renewed token failed (cause: %s)", self._name, cause)
-        socket.is_ready.clear()
-        successor = socket.successor
-        socket.successor = None
-        socket.renewal = None
-        socket.handover = None
-        if successor is not None:
-            await _close(successor)
-
-    async def _switch_to_successor(self, socket: LiveSocket) -> bool:
-        """Switch to the replacement socket, or return False if none is ready.
-
-        The `Connection` state machine does not see the switch as a reconnect.
-        """
-        if socket.renewal is not None:
-            # A gateway may close the old socket as it accepts the new one. A longer wait would hide a gap.
-            await wait_at_most(MIN_SOCKET_AGE_S, socket.is_ready.wait())
-
-        renewal = socket.renewal
-        successor = socket.successor
-        handover = socket.handover
-        running = self._running
-        if renewal is None or handover is None or running is None:
-            return False
-
-        renewal.cancel()
-        await asyncio.wait({renewal})
-        if successor is None or not socket.is_ready.is_set() or not self._connection.is_current(socket.epoch):
-            return False
-
-        running.group.create_task(_close(socket.ws))
-        socket.ws = successor
-        socket.successor = None
-        socket.renewal = None
-        socket.is_ready.clear()
-
-        for text in handover.switch(self._now_ns()):
-            self._forward(socket, text, self._now_ns())
-        self.subscribe(self._connection.topics)
-        return True
 
     def _forward(self, socket: LiveSocket, text: str, at_ns: int) -> None:
         if socket.is_relay:
@@ -583,7 +396,7 @@ class HeliosSession:
             return  # the stream must resume after the last kept message
         socket.last_text = text
 
-    async def _read_socket(self, socket: LiveSocket, gateway: GatewayClient) -> Failure:
+    async def _read_socket(self, socket: LiveSocket, renewal: SocketRenewal, gateway: GatewayClient) -> Failure:
         """Forward redacted messages until the socket closes or is ready to be replaced.
 
         Returns the close reason, or `Failure(Cause.NONE)` if it is time to switch to the replacement socket.
@@ -599,13 +412,9 @@ class HeliosSession:
                 self._add_input(FirstFrame(socket.epoch))
 
             at_ns = self._now_ns()
-            handover = socket.handover
-            is_old_socket = socket.renewal is not None
-            if self._connection.accept_frame(socket.epoch, at_ns):
-                is_new_message = handover is None or is_old_socket or handover.is_new(text, at_ns)
-                if is_new_message:
-                    self._forward(socket, text, at_ns)
-            if handover is not None and is_old_socket and handover.add_old(text, at_ns):
+            if self._connection.accept_frame(socket.epoch, at_ns) and renewal.is_new(text, at_ns):
+                self._forward(socket, text, at_ns)
+            if renewal.has_caught_up(text, at_ns):
                 return Failure(Cause.NONE)
 
             # `receive` does not yield while frames are buffered, so a fast server would block the event loop.
