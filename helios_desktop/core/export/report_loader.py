@@ -28,8 +28,8 @@ from helios_desktop.core.model.event_filter import EventFilter, TimeWindow
 from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.recordings.log_import import find_log_import
-from helios_desktop.core.recordings.reprocess import slice_start
 from helios_desktop.core.recordings.seek import all_roles
+from helios_desktop.core.recordings.slice_start import slice_start
 from helios_desktop.core.timeline.range_summary import RangeSummary, summarize_range
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 from helios_protocol.timestamps import EpochNs

@@ -5,12 +5,16 @@ observations as one run derives it once.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import pairwise
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.projection import ClusterProjection
 from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState
 from helios_desktop.core.journal.copying import TimeSlice
-from helios_desktop.core.journal.gaps import MAX_PAUSE_NS
+from helios_desktop.core.journal.gaps import MAX_PAUSE_NS, RecordingGap
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.event_filter import TimeWindow
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import (
     CONNECTED,
@@ -23,6 +27,8 @@ from helios_desktop.core.model.observation import (
     connection_change,
     connection_observation,
 )
+from helios_desktop.core.recordings.log_import import live_observations
+from helios_desktop.core.recordings.slice_start import OnProgress, slice_start
 from helios_protocol.json_codec import DECODE_ERRORS
 from helios_protocol.timestamps import EpochNs
 
@@ -43,7 +49,33 @@ def group_handovers(slices: Sequence[TimeSlice]) -> list[list[TimeSlice]]:
     return groups
 
 
-def before_shutdown(observations: Iterable[Observation], last_ns: EpochNs) -> Iterator[Observation]:
+def unfilled_gaps(gaps: Iterable[RecordingGap], groups: Iterable[Sequence[TimeSlice]]) -> list[RecordingGap]:
+    """Omit the gaps at handovers. Each is one recorder's downtime, which the other recorder has filled."""
+    seams = [
+        TimeWindow(earlier.last_ns - MAX_PAUSE_NS, later.first_ns + 1)
+        for group in groups
+        for earlier, later in pairwise(group)
+    ]
+    return [gap for gap in gaps if not any(seam.overlaps(gap.since_ns, gap.until_ns) for seam in seams)]
+
+
+def as_one_run(
+    reader: JournalReader, parts: Sequence[TimeSlice], projection: ClusterProjection, on_progress: OnProgress
+) -> Iterator[Observation]:
+    """Yield the observations of slices that are connected by handovers, as if one recorder had made them.
+
+    The caller must apply each observation to `projection` before it takes the next.
+    """
+    for part in parts:
+        observations = live_observations(reader, part)
+        if part is not parts[-1]:
+            observations = _before_shutdown(observations, part.last_ns)
+        if part is not parts[0]:
+            observations = _taken_over(observations, projection.state, slice_start(reader, part, on_progress).state)
+        yield from observations
+
+
+def _before_shutdown(observations: Iterable[Observation], last_ns: EpochNs) -> Iterator[Observation]:
     """Omit the disconnects of a recorder that stopped at `last_ns`, because its successor stayed connected."""
     return (item for item in observations if item.received_ns < last_ns - MAX_PAUSE_NS or not _is_disconnect(item))
 
@@ -55,7 +87,7 @@ def _is_disconnect(observation: Observation) -> bool:
         return False
 
 
-def taken_over(observations: Iterable[Observation], old: ClusterState, new: ClusterState) -> Iterator[Observation]:
+def _taken_over(observations: Iterable[Observation], old: ClusterState, new: ClusterState) -> Iterator[Observation]:
     """Yield the successor's connection states, and then its observations, as if the predecessor had made them.
 
     Args:

@@ -1,8 +1,10 @@
 """Find the imported etcd logs with which a live recording could start before 0.9.0."""
 
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import Final, NamedTuple
 
+from helios_desktop.core.journal.copying import TimeSlice
 from helios_desktop.core.journal.errors import DamagedError
 from helios_desktop.core.journal.reader import JournalReader, RunRow
 from helios_desktop.core.model.observation import (
@@ -45,6 +47,12 @@ def find_log_import(reader: JournalReader, run: RunRow) -> LogImport:
             elif observation.kind is not Kind.TICK:
                 break
     return found
+
+
+def live_observations(reader: JournalReader, time_slice: TimeSlice) -> Iterator[Observation]:
+    """Yield a slice's observations, except those that were imported from logs."""
+    after = max(time_slice.first_seq - 1, find_log_import(reader, time_slice.run).last_seq)
+    return (observation for _seq, observation in reader.observations(after, time_slice.last_seq))
 
 
 def _is_imported(observation: Observation, *, follows_import: bool) -> bool:
