@@ -119,8 +119,16 @@ def _by_members(result: IdentityCheck, observation: Observation, *, is_simulated
     is_new_node = is_unconfigured(parsed.report) and has_other_gateways and is_simulated == state.is_simulated
     if is_new_node or not reported_members or not our_members or reported_members & our_members:
         return IdentityCheck(state, _with_other_cluster(before, None), parsed, events)
+    return _choose_cluster(result, reported_members, observation, is_simulated=is_simulated)
 
-    # The member lists are disjoint. The group with more gateways wins, with member count as the tiebreaker.
+
+def _choose_cluster(
+    result: IdentityCheck, reported_members: frozenset[str], observation: Observation, *, is_simulated: bool
+) -> IdentityCheck:
+    """Choose between disjoint member lists. The group with more gateways wins, and then the one with more members."""
+    state, before, parsed, events = result
+    our_lists = _our_lists(state)
+    our_members = frozenset[str]().union(*our_lists.values())
     was_ours = our_lists.pop(before.name, None) is not None
     other_group = {
         name: replace(observer, other_cluster=None, report=MemberReport(members=parsed.report.members))

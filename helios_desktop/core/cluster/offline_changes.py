@@ -101,16 +101,8 @@ def compare_with_last_run(
     state = replace(state, earlier_nodes=seen.nodes_by_server)
 
     if seen.members and state.members and state.members.keys().isdisjoint(seen.members) and not _hides_members(state):
-        # A stray node may have responded first, so wait for the others. If the member lists still do not overlap, there
-        # is nothing to compare.
-        observers = state.observers.values()
-        have_all_responded = all(observer.report.status or observer.other_cluster for observer in observers)
-        is_due = have_all_responded or any(has_waited(state, observer) for observer in observers)
-        if not (is_tick and is_due):
-            return state, tuple(events)
-        body = OtherCluster(tuple(state.members))
-        event = inferred("unknown_members", "", body, observation, before=None)
-        return replace(state, last_seen=None, earlier_nodes={}), (*events, replace(event, after_ns=seen.at_ns))
+        state, unknown_events = _report_unknown_members(state, seen, observation)
+        return state, (*events, *unknown_events)
 
     all_events: list[Event] = []
     for event in events:
@@ -187,6 +179,21 @@ def _nodes_by_server(state: ClusterState) -> dict[str, str]:
 def _start_times(state: ClusterState) -> dict[str, int]:
     reports = (observer.report for observer in state.observers.values())
     return {report.node: report.started_ns.value for report in reports if report.node and report.started_ns}
+
+
+def _report_unknown_members(
+    state: ClusterState, seen: LastSeen, observation: Observation
+) -> tuple[ClusterState, list[Event]]:
+    """Report that no member of the previous run is known, and discard that run's summary."""
+    # A stray node may have responded first, so wait for the others.
+    observers = state.observers.values()
+    have_all_responded = all(observer.report.status or observer.other_cluster for observer in observers)
+    is_due = have_all_responded or any(has_waited(state, observer) for observer in observers)
+    if observation.kind is not Kind.TICK or not is_due:
+        return state, []
+
+    event = inferred("unknown_members", "", OtherCluster(tuple(state.members)), observation, before=None)
+    return replace(state, last_seen=None, earlier_nodes={}), [replace(event, after_ns=seen.at_ns)]
 
 
 def _first_leader(seen: LastSeen, event: Event, new: LeaderChange) -> Event:

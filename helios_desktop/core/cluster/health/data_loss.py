@@ -89,34 +89,45 @@ def suspect_data_loss(state: ClusterState, before: ObserverState, after: Observe
         return state
 
     status = new.value
-    counter = "commit index" if status.revision is None else "revision"
-    is_wiped = _is_wiped(before, after)
-    if old is not None and after.node not in suspects and _has_term_fallen(before, after):
-        is_cluster = has_cluster_term_fallen(state, before, after)
-        old_progress = old.value.progress or 0
-        if is_cluster and highest is not None:
-            old_progress = highest.value
-        if status.revision is not None and status.revision >= old_progress:
-            return state  # restored from an up-to-date snapshot
-
-        detail = f"the term fell from {old.value.term} to {status.term}"
-        if _stored_progress(status) < old_progress:
-            detail += f", and the {counter} from {old_progress} to {_stored_progress(status)}"
-        if is_cluster:
-            loss = DataLoss("", detail, old.value.term, old_progress)
-        else:
-            loss = DataLoss(after.node or "", detail, old.value.term, _FIRST_INDEX if is_wiped else None)
+    is_new_suspect = after.node not in suspects
+    if old is not None and is_new_suspect and _has_term_fallen(before, after):
+        loss = _loss_of_term(state, before, after, old.value, status)
     elif highest is not None and _lacks_writes(status, after.report, highest, state):
         loss = DataLoss(
-            "", f"the {counter} fell from {highest.value} to {_stored_progress(status)}", None, highest.value
+            "", f"the {_counter(status)} fell from {highest.value} to {_stored_progress(status)}", None, highest.value
         )
-    elif old is not None and after.node not in suspects and is_wiped:
+    elif old is not None and is_new_suspect and _is_wiped(before, after):
         detail = f"its log is empty, but had reached index {_stored_progress(old.value)}"
         loss = DataLoss(after.node or "", detail, None, _FIRST_INDEX)
     else:
-        return state
+        loss = None
 
+    if loss is None:
+        return state
     return replace(state, data_losses=(*state.data_losses, Sourced(loss, new.observation)), outdated=DirtyLevel.VERDICT)
+
+
+def _loss_of_term(
+    state: ClusterState, before: ObserverState, after: ObserverState, old: MemberStatus, new: MemberStatus
+) -> DataLoss | None:
+    """Return what a node or the cluster has lost along with its term, or None if it was restored without a loss."""
+    is_cluster = has_cluster_term_fallen(state, before, after)
+    old_progress = old.progress or 0
+    if is_cluster and state.writes.highest is not None:
+        old_progress = state.writes.highest.value
+    if new.revision is not None and new.revision >= old_progress:
+        return None  # restored from an up-to-date snapshot
+
+    detail = f"the term fell from {old.term} to {new.term}"
+    if _stored_progress(new) < old_progress:
+        detail += f", and the {_counter(new)} from {old_progress} to {_stored_progress(new)}"
+    if is_cluster:
+        return DataLoss("", detail, old.term, old_progress)
+    return DataLoss(after.node or "", detail, old.term, _FIRST_INDEX if _is_wiped(before, after) else None)
+
+
+def _counter(status: MemberStatus) -> str:
+    return "commit index" if status.revision is None else "revision"
 
 
 def _is_wiped(before: ObserverState, after: ObserverState) -> bool:
