@@ -70,7 +70,7 @@ def test_references_to_the_wire_contract_are_valid() -> None:
     assert citations <= sections
 
 
-@pytest.mark.parametrize("name", ["architecture", "window", "wire"])
+@pytest.mark.parametrize("name", ["architecture", "recipes", "window", "wire"])
 def test_contributor_docs_cite_existing_names(name: str) -> None:
     tops = ("helios_desktop", "server", "resources", "tests", "packaging")
     paths = [path for top in tops for path in (DOCS.parent / top).rglob("*")]

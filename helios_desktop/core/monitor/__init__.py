@@ -1,1 +1,1 @@
-"""Live cluster monitoring: run sessions, feed the reducer and the journal, and test connections."""
+"""Live cluster monitoring: run sessions, choose a journal, and feed the reducer and the journal."""
