@@ -117,7 +117,6 @@ async def test_outputs_of_the_app_and_the_recorder(tmp_path: Path) -> None:
         assert_no_secrets(recording_text(journal), REST_MARKER)
         assert_harmless(home.terminal.read_text("utf-8"))
         assert_harmless(home.alert.read_text("utf-8"))
-        assert journal.stat().st_mode & 0o077 == 0
     (log,) = app.files("*.log")
     assert_harmless(log.read_text("utf-8"))
     assert_no_secrets(recording_text(recording), REST_MARKER)
@@ -126,7 +125,8 @@ async def test_outputs_of_the_app_and_the_recorder(tmp_path: Path) -> None:
     saved = app.folder / "saved.csv"
     async with app.running("helios_desktop", "export", str(recording), "--out", str(saved)) as process:
         assert await process.wait() == 0
-    assert [path.stat().st_mode & 0o077 for path in (recording, saved, log)] == [0, 0, 0]
+    created = [recording, saved, app.alert, recorder.alert, *app.files(".local/**/*"), *recorder.files(".local/**/*")]
+    assert [path for path in created if path.stat().st_mode & 0o077] == []
 
 
 @pytest.mark.slow
