@@ -306,3 +306,18 @@ async def test_other_recorders_history_continues_an_open_incident(pair: Pair, mo
     assert row.duration_ns == pytest.approx(expected.duration_ns, abs=NS)
     with JournalReader(pair.laptop) as reader:
         assert "no_data" not in {row.type for row in rows_of(read_timeline(reader))}
+
+
+async def test_short_partial_hour_is_retried(pair: Pair, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("helios_desktop.core.recordings.fetching._RETRY_DELAYS_S", (0,))
+    first = max(at for at, item in enumerate(pair.seen) if item.received_ns % (5 * NS) < 2 * NS)
+    pair.watch(first + 1, len(pair.seen))
+    responses = [RecordingResult(has_data=False, is_partial=True)]
+
+    async def download(since_ns: int, until_ns: int, target: Path) -> RecordingResult:
+        return responses.pop() if responses else await pair.download(since_ns, until_ns, target)
+
+    await fetch_history(pair.laptop, download, lambda: None)
+
+    with JournalReader(pair.laptop) as reader:
+        assert [item for _seq, item in reader.observations()] == pair.seen
