@@ -55,7 +55,7 @@ class SocketRenewal:
         self._socket = socket
         self._connection = connection
         self._gateway = gateway
-        self._group = group
+        self._group: asyncio.TaskGroup = group
         self._options = options
 
         self._task: asyncio.Task[None] | None = None
