@@ -7,6 +7,7 @@ import shutil
 import sys
 import tempfile
 import time
+import traceback
 from collections.abc import Callable, Generator, Iterator, Sequence
 from functools import partial
 from itertools import pairwise
@@ -125,6 +126,7 @@ def _use(window: MainWindow, night_ns: Sequence[int]) -> Iterator[int]:
     ticks = list[float]()
 
     def search(word: str) -> None:
+        header.focus_search()
         header.search.setText(word)
         user.press(window, "Return")
 
@@ -137,11 +139,11 @@ def _use(window: MainWindow, night_ns: Sequence[int]) -> Iterator[int]:
         timer = QTimer(window, interval=_TICK_MS)
         timer.timeout.connect(lambda: ticks.append(time.perf_counter()))
         timer.start()
-        header.focus_search()
         costs_s = list[float]()
         for word, is_present in WORDS.items():
             costs_s.append((yield from _cost_s(window, partial(search, word))))
-            assert bool(window.panels.timeline.page.rows) is is_present, word
+            rows = window.panels.timeline.page.rows
+            assert bool(rows) is is_present, (word, [row.text for row in rows[:3]])
         usage["search"] = max(costs_s)
 
         costs_s = []
@@ -166,6 +168,8 @@ def _drive(window: MainWindow, steps: Iterator[int]) -> None:
     wait_ms = None
     try:
         wait_ms = next(steps, None)
+    except AssertionError:
+        traceback.print_exc()  # the app would only log it
     finally:
         if wait_ms is None:
             window.close()
