@@ -157,7 +157,7 @@ async def test_unwritable_history_warns_once_and_says_when_it_resumes(
     (tmp_path / "journals").touch()
 
     async with in_background(watch_cluster(source, out=out, err=err), "overview"):
-        await until(lambda: "Leader" in out.getvalue())
+        await until(lambda: "Leader" in out.getvalue() and "cannot write" in err.getvalue())
         (tmp_path / "journals").unlink()
         await until(lambda: "has resumed" in err.getvalue())
 

@@ -3,6 +3,8 @@
 import io
 import threading
 
+from tests.support.waiting import DEADLINE_S
+
 
 class HeldStream(io.StringIO):
     """Stream whose writes block until `released` is set."""
@@ -19,5 +21,5 @@ class HeldStream(io.StringIO):
     def write(self, text: str) -> int:
         """Wait, and then write. The time limit turns a blocked event loop into a failure."""
         self.is_waiting.set()
-        assert self.released.wait(60)
+        assert self.released.wait(DEADLINE_S)
         return super().write(text)
