@@ -119,7 +119,8 @@ class MemberFacts:
         if (server := self.silent) is None:
             return None
         error = server.error.value if server.error and server.answers_without_status else ""
-        return Silence(server.gone_ns, server.connection.failure is Cause.REFUSED, error)
+        gone_ns = self.evidence.observed_from_ns(server.gone_ns)
+        return Silence(gone_ns, server.connection.failure is Cause.REFUSED, error)
 
     @property
     def failure(self) -> Observation | None:

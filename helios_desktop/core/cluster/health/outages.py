@@ -335,7 +335,7 @@ def _begin_with_silence(facts: _OutageFacts) -> Outage:
         TimeBounds(earliest_ns, latest_ns),
         latest_ns,
         certainty=Certainty.PROBABLE if was_writing else Certainty.SUSPECTED,
-        is_begin_seen=facts.history.since_ns < silent_ns,
+        is_begin_seen=max(facts.history.since_ns, facts.no_data_until_ns) < silent_ns,
         was_busy_before=was_busy,
     )
 

@@ -292,8 +292,11 @@ def assess_member(member: MemberFacts) -> MemberHealth:
     level = _LEVELS.get(reachability, Health.DEGRADED)
 
     since_ns = case.since_ns(member)
+    is_begin_seen = case.is_begin_seen
     if since_ns is not None:
-        since_ns = max(since_ns, member.earliest_loss_ns)
+        earliest_ns = max(since_ns, member.earliest_loss_ns)
+        since_ns = member.evidence.observed_from_ns(earliest_ns)
+        is_begin_seen = is_begin_seen and since_ns == earliest_ns
 
     # Each report from another member reconfirms the absence, even though it does not mention this member.
     confirmed_by = member.evidence.latest_report if case.shown_by is _failure else None
@@ -303,7 +306,7 @@ def assess_member(member: MemberFacts) -> MemberHealth:
         reachability=reachability,
         reason=Reason.of_member(member.node, case.text.format(m=member), level, case.shown_by(member)),
         since_ns=since_ns,
-        is_begin_seen=case.is_begin_seen,
+        is_begin_seen=is_begin_seen,
         absent_ns=0 if confirmed_by is None else confirmed_by.received_ns,
         silence=member.silence,
         other_role=member.report.other_role if member.valid_observer else "",

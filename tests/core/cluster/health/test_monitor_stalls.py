@@ -8,6 +8,7 @@ from helios_desktop.core.graphs.samples import value_at
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.member_report import Role
 from helios_protocol.timestamps import NS
+from tests.core.cluster.health.spec_cluster import FakeSpecCluster
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.fakes import FakeCluster
 from tests.support.recordings import advance_cluster
@@ -101,3 +102,33 @@ def test_sleep_ends_lines_lanes_and_the_healthy_time(pause_s: int, is_sleep: boo
     lasting = [series for key, series in fake.monitor.series.items() if key.kind == "gauge" or key.stat == "avg"]
     assert len(lasting) >= 2
     assert [value_at(series, middle_s) is None for series in lasting] == [is_sleep] * len(lasting)
+
+
+@pytest.mark.parametrize(("lost", "sleep_s"), [(("node3",), 30), (("node3",), 7_200), (("node1", "node3"), 7_200)])
+def test_failure_found_after_a_sleep_is_not_dated_before_it(lost: tuple[str, ...], sleep_s: int) -> None:
+    cluster = FakeSpecCluster()
+    cluster.run(30)
+    cluster.now_ns += sleep_s * NS
+    woke_ns = cluster.now_ns
+    cluster.failing = set(lost)
+    cluster.writes = 5 if len(lost) == 1 else 0
+    cluster.run(30)
+
+    (incident,) = cluster.state.open_incidents
+    assert all(fault.since_ns >= woke_ns and not fault.is_begin_seen for fault in incident.faults)
+    assert [outage.began_ns.latest >= woke_ns for outage in incident.outages] == [True] * (len(lost) - 1)
+    assert not any(outage.is_begin_seen for outage in incident.outages)
+    assert incident.writes_text == ""
+
+
+def test_etcd_failure_found_after_a_sleep_is_not_dated_before_it() -> None:
+    cluster = FakeEtcdCluster()
+    cluster.run(10)
+    cluster.now_ns += 7_200 * NS
+    woke_ns = cluster.now_ns
+    cluster.fail("b")
+    cluster.run(10)
+
+    (incident,) = cluster.state.open_incidents
+    assert incident.since_ns >= woke_ns
+    assert not incident.is_begin_seen
