@@ -155,6 +155,7 @@ def test_repeated_dst_hour_is_ambiguous(zone: ZoneInfo | None) -> None:
         ("2024-01-16 00:00:00 +0000 UTC", "2024-01-16T00:00:00"),
         ("2024/01/16 05:30 UTC+05:30", "2024-01-16T00:00:00"),
         ("2024-01-16 01:00:00,125 +01", "2024-01-16T00:00:00.125"),
+        ("2024-01-16\N{NO-BREAK SPACE}01:00:00  +0100", "2024-01-16T00:00:00"),
         ("2024-01-16 0:05", "2024-01-16T00:05:00"),
         ("00:05:00.75", "2024-01-16T00:05:00.750"),
         ("19:05 -0500", "2024-01-16T00:05:00"),
@@ -177,6 +178,16 @@ def test_pasted_time_is_read_alike_alone_and_in_a_filter(text: str, utc: str) ->
         ("1705363200000000", "10 digits"),
         ("2024-01-15 19:00 +2500", "Invalid time"),
         ("15 Jan", "Invalid time"),
+        ("19:00 est", "“est” is ambiguous"),
+        ("7:00\N{NARROW NO-BREAK SPACE}PM", "24-hour clock"),
+        ("7:00 p.m.", "Invalid time"),
+        ("2024-01-15 @ 19:00:00.000", "Invalid time"),
+        ("2024-01-15 19:00 \N{MINUS SIGN}0500", "Invalid time"),
+        ("2024-01-15 19:00 (EST)", "Invalid time"),
+        ("2024-01-15 19:00 Europe/Berlin", "Invalid time"),
+        ("19:00 2024-01-15", "Invalid time"),
+        ("8 Minutes", "Invalid time"),
+        ("2 months", "Invalid time"),
         ("3 weeks ago", "Invalid time"),
     ],
 )
@@ -188,7 +199,7 @@ def test_time_that_could_be_misread_is_refused(text: str, hint: str) -> None:
 
 
 @pytest.mark.parametrize("time_text", ["00:05", "8m", "600", "2024-01-16"])
-@pytest.mark.parametrize("words", ["5 entries", "WAL", "snapshot", "disk", "m2", "-snapshot", "node:n1"])
+@pytest.mark.parametrize("words", ["5 entries", "WAL", "snapshot", "disk", "m2", "marker", "-snapshot", "node:n1"])
 def test_words_after_a_time_stay_in_the_filter(time_text: str, words: str) -> None:
     def parse(text: str) -> EventFilter:
         return parse_filter(text, (FIRST, LAST))
