@@ -89,10 +89,12 @@ class RangeSummary:
     def subject(self, about: tuple[str, int] | None = None) -> RankedIncident | Row | None:
         """Return what a summary's title, impact, cause and graphs are about, or None if there are at most notices.
 
-        That is the incident with the key `about`, or else the worst incident, or else the highest latency spike.
+        That is the incident whose key, or the spike whose key and start, is `about`. Otherwise it is the worst
+        incident, or else the highest latency spike.
         """
-        requested = next((ranked for ranked in self.incidents if ranked.incident.key == about), None)
-        return requested or self.worst or next(iter(self.spikes), None)
+        incident = next((ranked for ranked in self.incidents if ranked.incident.key == about), None)
+        spike = next((row for row in self.spikes if (row.key, row.at_ns) == about), None)
+        return incident or spike or self.worst or next(iter(self.spikes), None)
 
     @property
     def no_data(self) -> list[RangeNs]:

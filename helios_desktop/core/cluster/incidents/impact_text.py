@@ -62,7 +62,8 @@ def _current_impact(incident: Incident, state: ClusterState, zone: Zone) -> Stat
 
     quorum = f"a quorum needs {votes.quorum} of {plural(votes.voters, state.noun)}"
     if outage.is_probable:
-        return Statement(f"Writes have probably been stopped {since}.", f"{who} {has} committed nothing, and {quorum}.")
+        claim = f"Writes have probably been stopped {since}{outage.caveat(is_present=True)}."
+        return Statement(claim, f"{who} {has} committed nothing, and {quorum}.")
     lacks_quorum = votes.left < votes.quorum
     return Statement(f"Writes have been {outage.verb} {since}.", as_sentence(quorum) if lacks_quorum else "")
 
