@@ -6,6 +6,7 @@ import pytest
 import pytest_asyncio
 from PySide6.QtCore import QPoint, Qt
 from PySide6.QtTest import QTest
+from pytestqt.qtbot import QtBot
 
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.window.main_window import MainWindow
@@ -126,14 +127,22 @@ async def test_resting_pointer_shows_what_is_under_it_now(window: MainWindow, li
     assert pixel_at_time(charts, (charts.pointed_ns or 0) / NS).x() == pytest.approx(at.x(), abs=5)
 
 
-async def test_pointer_on_a_row_releases_the_legend(window: MainWindow) -> None:
+@pytest.mark.parametrize("was_paused", [False, True])
+async def test_pointer_on_a_row_releases_the_legend(qtbot: QtBot, window: MainWindow, was_paused: bool) -> None:
     rows = window.panels.timeline.rows
     charts = window.panels.charts
+    user.point(window.panels.header)  # Qt drops a move to where an earlier test left the pointer
     user.point(rows.viewport(), rows.visualRect(rows.model().index(0, 0)).center())
     assert charts.pointed_ns is not None
 
     assert rows.pointer_rest.isActive()
-    rows.pointer_rest.start(0)
+    if was_paused:
+        user.press(window, "Ctrl+P")
+        with qtbot.waitSignal(rows.pointer_rest.timeout):
+            rows.pointer_rest.start(0)
+        user.press(window, "Ctrl+P")
+    else:
+        rows.pointer_rest.start(0)
 
     await until(lambda: charts.pointed_ns is None)
 
