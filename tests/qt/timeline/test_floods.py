@@ -23,6 +23,8 @@ from helios_desktop.qt.timeline.loader import Page, Pager
 from helios_protocol.timestamps import NS
 from tests.support.long_history import record_days
 
+pytestmark = pytest.mark.slow
+
 MIDNIGHT_S = 20_000 * 86_400
 
 
@@ -44,7 +46,6 @@ def timeline(journal: Path) -> Iterator[Timeline]:
         yield read_timeline(reader)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("step", [1, 2, 5, 100])
 @pytest.mark.parametrize(
     "event_filter", [EventFilter(), EventFilter(text="failed"), EventFilter(since_ns=(MIDNIGHT_S + 100) * NS)]
@@ -68,7 +69,6 @@ def test_pages_contain_complete_groups(
     assert [group.row for group in pages[-1].groups] == [row for row, _rows in expected]
 
 
-@pytest.mark.slow
 def test_flood_is_counted_without_full_read(timeline: Timeline) -> None:
     with patch.object(index, "event_row", wraps=event_row) as event_row_spy:
         page = Pager(timeline, Query(frozenset({RowKind.ERRORS})), UTC, Page()).newest()

@@ -153,6 +153,7 @@ async def test_buffered_frames_are_read_before_timeout(
     assert watcher.changes[-1].phase is Phase.LIVE
 
 
+@pytest.mark.slow
 async def test_buffered_ping_after_a_sleep_only_reconnects() -> None:
     transports: list[asyncio.WriteTransport] = []
 
