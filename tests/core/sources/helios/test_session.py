@@ -131,6 +131,8 @@ async def test_buffered_frames_are_read_before_timeout(
 ) -> None:
     nap_s = 0.1
     monkeypatch.setattr(sessions, "MAX_SLEEP_S", nap_s)
+    # Otherwise a busy machine could stretch the jump below into a suspend.
+    monkeypatch.setattr("helios_desktop.core.sources.helios.timers._SUSPENDED_NS", 3_600_000_000_000)
     transports: list[asyncio.WriteTransport] = []
 
     async def hold(ws: web.WebSocketResponse, request: web.Request) -> None:
@@ -143,7 +145,7 @@ async def test_buffered_frames_are_read_before_timeout(
         await watcher.until(lambda: PONG in watcher.texts(Kind.FRAME))
         # In one turn of the event loop, a frame is in transit, the clock advances, and the session's sleep ends.
         transports[0].write(text_frame(b'{"type":"waited"}', opcode=1, is_final=True))
-        watcher.jumped_ns += 13_000_000_000  # beyond the receive timeout, but too short for a suspend
+        watcher.jumped_ns += 13_000_000_000  # beyond the receive timeout
         loop = asyncio.get_running_loop()
         until_s = loop.time() + 2 * nap_s
         while loop.time() < until_s:
