@@ -14,6 +14,7 @@ from helios_desktop.core.cluster.history.series_store import new_samples
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.files import NothingRecordedError, RecordingError
+from helios_desktop.core.journal.manifest import missing_spans
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import Retention, RetentionLimits
 from helios_desktop.core.journal.writer import NOT_FETCHED, NewRun, Writer
@@ -242,6 +243,24 @@ async def test_other_recorders_history_leaves_no_gap(pair: Pair) -> None:
         fetched, live = run_ends(reader, reader.runs())
         assert fetched.now_ns < live.now_ns
         assert "no_data" not in {row.type for row in rows_of(read_timeline(reader))}
+
+
+async def test_time_that_awaits_backfill_is_not_called_unmonitored(pair: Pair) -> None:
+    reasons = list[set[str]]()
+
+    def note_reasons() -> None:
+        with JournalReader(pair.laptop) as reader:
+            reasons.append({gap.reason for gap in missing_spans(reader, reader.runs())})
+
+    pair.watch(1, 20)
+    await fetch_history(pair.laptop, pair.download, lambda: None)
+    pair.watch(len(pair.seen) - 10, len(pair.seen))
+    note_reasons()
+    await fetch_history(pair.laptop, pair.download, note_reasons)
+
+    *during, after = reasons
+    assert set.union(*during) == {NOT_FETCHED}
+    assert not after
 
 
 @pytest.mark.parametrize("partial_attempts", [1, 2, 3])

@@ -16,6 +16,7 @@ import pytest
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.writer import NOT_FETCHED
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.journaling import watch
 from helios_desktop.core.monitor.monitor import Monitor
@@ -71,6 +72,11 @@ async def fleet(tmp_path: Path) -> AsyncIterator[Fleet]:
     assert await process.wait() == 0
     with pytest.raises(ProcessLookupError):
         os.killpg(process.pid, 0)
+
+
+def is_backfilled(journal: Path) -> bool:
+    with JournalReader(journal) as reader:
+        return all(gap.reason != NOT_FETCHED for gap in reader.gaps())
 
 
 async def test_outage_survives_restarts(fleet: Fleet, tmp_path: Path) -> None:
@@ -139,7 +145,7 @@ async def test_open_app_has_one_outage_after_its_recorder_froze(fleet: Fleet, tm
         fleet.process.send_signal(signal.SIGUSR2)
         await until(lambda: bool(resolutions()))
         os.kill(pid, signal.SIGCONT)
-        await until(lambda: read_incident_rows(journal)[0].incident.is_closed and not monitor.feed.is_cut_off)
+        await until(lambda: read_incident_rows(journal)[0].incident.is_closed and is_backfilled(journal))
 
     (row,) = read_incident_rows(journal)
     assert (row.incident.nodes, row.state) == (("node2", "node3"), "")
