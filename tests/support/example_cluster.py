@@ -16,6 +16,8 @@ import pytest
 from tests.support.waiting import until
 
 EXAMPLE = Path(__file__).parents[2] / "server/examples/pysyncobj_cluster.py"
+_BLOCK = 20
+"""Number of ports that is enough for the largest example."""
 
 
 class Example:
@@ -63,9 +65,9 @@ class Example:
 def free_ports(count: int) -> int:
     """Return the first of `count` consecutive free ports.
 
-    They are below the ephemeral range, so they stay free while a node is down.
+    They are below the ephemeral range, so they stay free while a node is down. Each worker starts in its own block.
     """
-    for first in range(21_000 + os.getpid() % 3_000 * 3, 32_000, 3):
+    for first in range(21_000 + os.getpid() % 500 * _BLOCK, 32_000, _BLOCK):
         with suppress(OSError), ExitStack() as stack:
             for port in range(first, first + count):
                 stack.enter_context(socket.create_server(("127.0.0.1", port)))
