@@ -4,7 +4,7 @@ from contextlib import suppress
 from typing import Final
 
 import pytest
-from hypothesis import assume, given, settings
+from hypothesis import assume, example, given, settings
 from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.readiness import Readiness, next_readiness
@@ -12,6 +12,7 @@ from helios_gateway.simulation.engine.faults import FaultError, Slow, Stop
 from tests.replays.simulation.faults import KINDS
 from tests.replays.simulation.run import STEP_S, Run, Scenario
 from tests.replays.simulation.session import Monitor
+from tests.support.etcd.fake_cluster import FakeEtcdCluster, idle_cluster
 
 pytestmark = pytest.mark.slow
 
@@ -117,6 +118,35 @@ def test_cluster_with_a_slow_node_is_never_ready(dialect: str, scenario: Scenari
     run.cluster.apply(Slow(delay_ms, run.node, 0.0))
 
     assert not run.wait_until_ready(scenario.duration_s).is_ready
+
+
+@settings(max_examples=10, derandomize=True)
+@given(size=st.integers(3, 5), order=st.permutations("bcde"), cut_s=st.integers(0, 8), is_idle=st.booleans())
+@example(size=5, order=list("bcde"), cut_s=8, is_idle=False)  # no rule has fired when the stable period ends
+def test_etcd_is_not_ready_until_its_followers_are_linked(
+    size: int, order: list[str], cut_s: int, *, is_idle: bool
+) -> None:
+    """Only etcd reports links between followers. Its metrics take a few seconds to show a cut."""
+    cluster = idle_cluster(size) if is_idle else FakeEtcdCluster(size, calm_s=0)
+    one, other, *_rest = (name for name in order if name in cluster.members)
+    readiness = Readiness()
+
+    def becomes_ready(within_s: int) -> bool:
+        nonlocal readiness
+        for _second in range(within_s):
+            cluster.run(1)
+            readiness = next_readiness(readiness, cluster.state)
+            if readiness.is_ready:
+                break
+        return readiness.is_ready
+
+    assert not becomes_ready(cut_s)
+    cluster.change(one, cut=other)
+    cluster.change(other, cut=one)
+    assert not becomes_ready(25)
+
+    cluster.change(one + other, cut="")
+    assert becomes_ready(60)
 
 
 @pytest.mark.parametrize("dialect", DIALECTS)
