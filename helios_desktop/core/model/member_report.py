@@ -148,6 +148,11 @@ class Capabilities(Struct, frozen=True, gc=False):
         """User-facing term for this server: "member" for etcd, "gateway" for Helios."""
         return "member" if self.server == "member" else "gateway"
 
+    @property
+    def stale_after_ns(self) -> int:
+        """Age at which a status is overdue: two status periods plus 1 s."""
+        return 2 * self.status_period_ns + NS
+
     def role_text(self, role: Role) -> str:
         """Return a role's display name in lower case, such as "follower".
 

@@ -130,9 +130,8 @@ class Evidence:
 
         A member that was last heard from just before the monitor fell asleep may have failed at any time until it woke.
         """
-        margin_ns = 2 * self.capabilities.status_period_ns + NS
         for span in self.state.blind_spans[-20:]:
-            if span.until_ns is None or abs(span.since_ns - at_ns) >= margin_ns:
+            if span.until_ns is None or abs(span.since_ns - at_ns) >= self.capabilities.stale_after_ns:
                 continue
             has_slept = span.since_ns < awake_since_ns(self.state) <= span.until_ns + NS
             is_long = span.until_ns - span.since_ns > _LONG_GAP_NS
