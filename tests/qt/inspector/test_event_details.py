@@ -212,3 +212,16 @@ def test_ongoing_row_follows_timeline(qtbot: QtBot, live: FakeCluster) -> None:
     view.show_periods([])
     page.redraw()
     assert "out of date" in text_of(page)
+
+
+def test_aside_of_a_row_becomes_a_sentence(qtbot: QtBot, live: FakeCluster) -> None:
+    view = view_of(live)
+    page = EventDetails(view, strict_tasks())
+    qtbot.addWidget(page)
+    page.show()
+    row = Row(key="lost", at_ns=live.now_ns, kind=RowKind.ERRORS, type="no_data", subject="Lost", rest="(timed out)")
+
+    view.show_periods([row])
+    view.navigator.open_row(row)
+
+    assert text_of(page).startswith("Timed out.")

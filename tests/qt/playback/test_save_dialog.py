@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 from collections.abc import Callable
+from operator import attrgetter
 from pathlib import Path
 
 import pytest
@@ -15,17 +16,23 @@ from shiboken6 import isValid
 from helios_desktop.core.journal.files import CancelledError
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.system.atomic_file import ExportCancelled
 from helios_desktop.core.system.threads import is_cancelled
 from helios_desktop.core.text.formatting import TimeStyle, date_time_text
-from helios_desktop.qt.playback.save_dialog import SaveDialog, time_span_options
+from helios_desktop.core.timeline.timeline import read_timeline
+from helios_desktop.qt.playback.save_dialog import SaveDialog, save_report, time_span_options
 from helios_desktop.qt.start_page.rows import recent_recordings
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, FakeCluster, show
 from tests.support.qt.graphs import ensure_drawn
 from tests.support.qt.user import answer, choose_action, click, press, wait_for_child
+from tests.support.reports import read_page, record
+from tests.support.spec_messages import GATEWAY, SpecDriver
+from tests.support.spec_server import latency_example
+from tests.support.timelines import rows_of
 from tests.support.waiting import until
 
 
@@ -281,3 +288,21 @@ async def test_range_around_an_incident_does_not_end_in_the_future(window: MainW
     choose_action(window.commands["recording.report"])
     detail = dialog_of(window).spans.buttons()[0].accessibleDescription()
     assert f"to {date_time_text(view.end_ns, TimeStyle.UTC)}" in detail
+
+
+def test_report_is_about_the_chosen_spike(tmp_path: Path) -> None:
+    driver = SpecDriver()
+    for latency_ms in [*[2.5] * 6, 900, 900, *[2.5] * 3, 80, 80, *[2.5] * 3]:
+        driver.frame(GATEWAY, "latency", latency_example(latency_ms))
+        driver.run(5)
+    source = record(tmp_path / "spikes.helios", driver.observations)
+    with JournalReader(source) as reader:
+        _higher, lower = sorted((row for row in rows_of(read_timeline(reader)) if row.spike), key=attrgetter("at_ns"))
+    options = time_span_options(driver.now_ns, None, None, TimeStyle.UTC, spike=lower)
+
+    def title(span: RangeNs | None) -> str:
+        save_report(None, options, source, span, tmp_path / "report.html", lambda _done: None)
+        return read_page((tmp_path / "report.html").read_text("utf-8")).one("h1").text
+
+    assert "rose to 80 ms" in title(options[0].span)
+    assert "rose to 900 ms" in title(None)

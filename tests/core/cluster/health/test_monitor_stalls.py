@@ -7,6 +7,7 @@ from helios_desktop.core.cluster.history.roles import role_intervals
 from helios_desktop.core.graphs.samples import value_at
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.member_report import Role
+from helios_desktop.core.model.observation import Cause
 from helios_protocol.timestamps import NS
 from tests.core.cluster.health.spec_cluster import FakeSpecCluster
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
@@ -119,6 +120,20 @@ def test_failure_found_after_a_sleep_is_not_dated_before_it(lost: tuple[str, ...
     assert [outage.began_ns.latest >= woke_ns for outage in incident.outages] == [True] * (len(lost) - 1)
     assert not any(outage.is_begin_seen for outage in incident.outages)
     assert incident.writes_text == ""
+
+
+def test_failure_found_after_a_long_network_gap_is_not_dated_before_it() -> None:
+    cluster = FakeSpecCluster()
+    cluster.fail(cluster.nodes, Cause.UNREACHABLE)
+    cluster.run(90)
+    back_ns = cluster.now_ns
+    cluster.failing = {"node3"}
+    cluster.reconnect(cluster.nodes)
+    cluster.run(30)
+
+    (fault,) = (fault for incident in cluster.state.open_incidents for fault in incident.faults)
+    assert (fault.node, fault.is_begin_seen) == ("node3", False)
+    assert fault.since_ns >= back_ns
 
 
 def test_etcd_failure_found_after_a_sleep_is_not_dated_before_it() -> None:
