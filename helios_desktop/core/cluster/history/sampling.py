@@ -32,7 +32,8 @@ _CATCH_UP_NS: Final = 300 * NS
 A node is catching up if its commit index is below the highest index reported within this window. Older reports are
 ignored because, after a data loss, the node might never reach their index.
 """
-_REGULAR: Final[tuple[SeriesKind, ...]] = ("rpc", "peer", "round_trip", "commit_rate", "measured")
+_REGULAR: Final[tuple[SeriesKind, ...]] = ("rpc", "peer", "round_trip", "measured")
+_COMMIT_RATE: Final = SeriesKey("commit_rate", "", "value")
 
 
 def add_samples(store: SeriesStore, before: ClusterState, after: ClusterState, observation: Observation) -> None:
@@ -67,6 +68,9 @@ def add_samples(store: SeriesStore, before: ClusterState, after: ClusterState, o
         for _key, series in store.of_kinds(*_REGULAR):
             if series.origin == origin_of(old_observer):
                 series.end(after.now_ns / NS)
+        commit_rate = store.get(_COMMIT_RATE)
+        if commit_rate is not None and not any(map(_is_reporting, after.observers.values())):
+            commit_rate.end(after.now_ns / NS)
     _add_reported(store, after, old_observer, observer, observation)
 
 
@@ -106,10 +110,8 @@ def _add_reported(
     if state.health.leader is None and health_without_status(state) is not None:
         is_leader = observer.report.has_role(Role.LEADER)  # without statuses, `health.leader` is never set
     key_observer = "" if is_leader else _follower_key_observer(state, observer)
-    if key_observer is None:
-        return
 
-    if latency is not None and has_latency:
+    if latency is not None and has_latency and key_observer is not None:
         if last_latency is None:
             previous = Latency()
             valid_s = None
@@ -118,8 +120,8 @@ def _add_reported(
             since_ns = max(last_latency.at_ns, observer.connection.connected_ns)
             valid_s = _slow_valid_s(latency.at_ns - since_ns)
         _add_latency(store, state, observer, key_observer, (previous, latency.value), valid_s)
-    if has_status and old_observer is not None and (is_leader or observer is _find_fallback_observer(state)):
-        _add_commit_rate(store, state, old_observer, observer)
+    if has_status and old_observer is not None:
+        _add_commit_rate(store, state, old_observer, observer, is_leader=is_leader)
 
 
 def _add_latency(
@@ -226,7 +228,10 @@ def _add_measured(store: SeriesStore, state: ClusterState, observer: ObserverSta
             store.append(key, round_trip_ms, state, observer, at_ns, valid_s=ROUND_TRIP_VALID_S)
 
 
-def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverState, after: ObserverState) -> None:
+def _add_commit_rate(
+    store: SeriesStore, state: ClusterState, before: ObserverState, after: ObserverState, *, is_leader: bool
+) -> None:
+    """Extend the cluster's commit rate. Followers only fill the intervals that the leader has missed."""
     previous = before.report.status
     first = before.commit_sample
     last = after.commit_sample
@@ -240,15 +245,25 @@ def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverSt
     if commits < 0 or not is_rate_interval(after, passed_ns) or passed_ns > longest_ns:
         return
 
-    # A leader learns the full commit index in one step (Raft paper §8), so a lower index means a new log.
-    reached_index = last.value if after.report.has_role(Role.LEADER) else math.inf
-    is_behind = first.value < _highest_commit_before(state, first.at_ns) <= reached_index
-    is_learning = first.value == 0 or first.is_starting or _has_rejoined(before, after)
-    if is_behind or (commits > 0 and is_learning):
-        return
+    series = store.get(_COMMIT_RATE)
+    if not is_leader:
+        # The statuses of one round arrive in any order, so the leader's may be about to arrive.
+        grace_ns = passed_ns // 4 if _is_leader_reporting(state) else 0
+        is_covered = grace_ns > 0 if series is None else series.last_s > (first.at_ns - grace_ns) / NS
+        if is_covered:
+            return
 
-    key = SeriesKey("commit_rate", "", "value")
-    store.append(key, commits * NS / passed_ns, state, after, last.at_ns, valid_s=_slow_valid_s(passed_ns))
+    if commits > 0:
+        # A leader learns the full commit index in one step (Raft paper §8), so a lower index means a new log.
+        reached_index = last.value if after.report.has_role(Role.LEADER) else math.inf
+        highest_index = _highest_commit(state, first.at_ns - _CATCH_UP_NS, first.at_ns - NS)
+        is_behind = first.value < highest_index <= reached_index
+        if is_behind or first.value == 0 or first.is_starting or _has_rejoined(before, after):
+            return
+    elif not is_leader and last.value < _highest_commit(state, first.at_ns - passed_ns // 4, last.at_ns):
+        return  # only this node has stalled
+
+    store.append(_COMMIT_RATE, commits * NS / passed_ns, state, after, last.at_ns, valid_s=_slow_valid_s(passed_ns))
 
 
 def _slow_valid_s(interval_ns: int) -> float | None:
@@ -271,13 +286,10 @@ def _last_interval_ns(observer: ObserverState) -> int:
     return statuses[-1].at_ns - statuses[-2].at_ns if len(statuses) > 1 else 0
 
 
-def _highest_commit_before(state: ClusterState, at_ns: int) -> int:
-    """Return the highest commit index that any server reported shortly before `at_ns`, or 0 if there is none.
-
-    A node that advances towards this index is only catching up, so its progress must not count towards the commit rate.
-    """
+def _highest_commit(state: ClusterState, since_ns: int, until_ns: int) -> int:
+    """Return the highest commit index that any server reported between two times, or 0 if there is none."""
     statuses = (status for observer in state.observers.values() for status in observer.report.statuses)
-    recent_statuses = (status for status in statuses if NS < at_ns - status.at_ns < _CATCH_UP_NS)
+    recent_statuses = (status for status in statuses if since_ns < status.at_ns < until_ns)
     return max((status.commit_index or 0 for status in recent_statuses), default=0)
 
 
@@ -370,7 +382,7 @@ def _has_responded(before: PeerLatency | None, after: PeerLatency) -> bool:
 
 
 def _find_fallback_observer(state: ClusterState) -> ObserverState | None:
-    """Return the server that supplies the commit rate while the leader is not reporting.
+    """Return the server whose statuses extend the term graph.
 
     This is the first server with a current status, or None if there is no such server.
     """
@@ -386,10 +398,13 @@ def _follower_key_observer(state: ClusterState, observer: ObserverState) -> str 
     A follower's samples are only a fallback, so they are skipped while the leader is reporting. They are also skipped
     if the follower is stopped or has not reported a role.
     """
-    has_leader = any(
-        other.node is not None and other.node == state.health.leader and not other.freshness.is_stale
-        for other in state.observers.values()
-    )
-    if has_leader or observer.report.role is None or observer.report.stopped is not None:
+    if _is_leader_reporting(state) or observer.report.role is None or observer.report.stopped is not None:
         return None
     return observer.name
+
+
+def _is_leader_reporting(state: ClusterState) -> bool:
+    return any(
+        observer.node is not None and observer.node == state.health.leader and not observer.freshness.is_stale
+        for observer in state.observers.values()
+    )

@@ -140,9 +140,14 @@ class SeriesStore:
             leader_series = self._series.get(replace(key, observer=""))
             if leader_series is not None:
                 interrupted_ns = max(off_ns, leader_series.last_s * NS)
-        is_after_gap = interrupted_ns > series.last_s * NS or _has_gap(state, observer, series)
-
+        has_gap = _has_gap(state, observer, series)
         origin = source if observer is None else origin_of(observer) + source
+        if key.kind == "commit_rate":
+            # Any server can supply this rate, so it continues while another server reports.
+            has_gap = has_gap and _has_gap(state, None, series)
+            origin = source
+
+        is_after_gap = interrupted_ns > series.last_s * NS or has_gap
         series.append(at_ns / NS, value, origin=origin, is_after_gap=is_after_gap, valid_s=valid_s)
 
 

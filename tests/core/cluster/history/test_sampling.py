@@ -99,6 +99,7 @@ def test_rare_statuses_have_a_rate_of_commits() -> None:
     for commit in range(0, 2_400, 600):
         fake.status("node2", commit=commit)
         fake.wait(60)
+    assert [len(series.breaks_s) for _key, series in fake.monitor.series.of_kinds("commit_rate")] == [0]
     assert [series.values.tolist() for _key, series in fake.monitor.series.of_kinds("commit_rate")] == [[10, 10]]
 
 

@@ -247,7 +247,7 @@ def test_no_commit_rate_across_a_restart_or_gap() -> None:
     assert rates(driver) == []
 
 
-def test_new_leader_begins_a_new_segment() -> None:
+def test_new_leader_continues_the_commit_rate() -> None:
     driver = three_node_driver()
     for commit in (110, 120):
         driver.wait(5)
@@ -255,7 +255,33 @@ def test_new_leader_begins_a_new_segment() -> None:
     for commit in (130, 140):
         driver.wait(5)
         driver.beat("node2", 2, commit)
-    assert breaks(driver.series.get(RATE)) == [15]
+    assert breaks(driver.series.get(RATE)) == []
+
+
+@pytest.mark.parametrize(("lost_nodes", "expected_breaks"), [(1, []), (2, []), (3, [16])])
+def test_commit_rate_has_a_gap_only_if_all_connections_were_lost(lost_nodes: int, expected_breaks: list[int]) -> None:
+    driver = three_node_driver()
+    for commit in (110, 120):
+        driver.wait(5)
+        driver.beat(commit=commit)
+    nodes = ("node1", "node2", "node3")[:lost_nodes]
+    for node in nodes:
+        driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.wait(1)
+    for node in nodes:
+        driver.live(node)
+    for commit in (122, 132):
+        driver.beat(commit=commit)
+        driver.wait(5)
+    assert breaks(driver.series.get(RATE)) == expected_breaks
+
+
+def test_commit_rate_has_one_gap_after_all_nodes_were_silent() -> None:
+    driver = three_node_driver()
+    for commit, pause_s in ((110, 5), (120, 5), (180, 30), (190, 5), (200, 5)):
+        driver.wait(pause_s)
+        driver.beat(commit=commit)
+    assert breaks(driver.series.get(RATE)) == [45]
 
 
 def test_values_of_a_follower_stand_in_without_a_leader() -> None:
@@ -445,7 +471,7 @@ def test_overdue_rate_sample_starts_gap() -> None:
 
 
 @pytest.mark.slow
-def test_follower_and_leader_rates_are_not_joined() -> None:
+def test_follower_and_leader_rates_are_joined() -> None:
     cluster = FakeEtcdCluster(calm_s=3, connecting="a")
     cluster.connect("a")
     cluster.run(8)
@@ -453,4 +479,4 @@ def test_follower_and_leader_rates_are_not_joined() -> None:
     cluster.run(3)
     series = cluster.series.get(RATE)
     assert series is not None
-    assert len(series.breaks_s) == 2, "a follower, the leader, and a follower again"
+    assert len(series.breaks_s) == 0, "a follower, the leader, and a follower again"
