@@ -5,7 +5,7 @@ from typing import get_args
 
 import pytest
 
-from helios_desktop.core.cluster.history.series import Series, SeriesKey, SeriesKind
+from helios_desktop.core.cluster.history.series import ALL_RPCS, Series, SeriesKey, SeriesKind
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.graphs.definitions import (
     latency_choices,
@@ -81,3 +81,17 @@ def test_empty_graphs_of_a_single_member_say_so() -> None:
             True,
             False,
         ]
+
+
+@pytest.mark.parametrize(
+    ("key", "rpc", "window"),
+    [
+        (SeriesKey("peer", "node2", "p99"), "append_entries", "last 100 RPCs"),
+        (SeriesKey("peer", "node2", "p99", rpc=ALL_RPCS), ALL_RPCS, "last 100 RPCs of each kind"),
+        (SeriesKey("rpc", "append_entries", "p99"), "append_entries", "RPCs"),
+    ],
+)
+def test_caption_states_only_a_known_window(key: SeriesKey, rpc: str, window: str) -> None:
+    graph = latency_graph([key], rpc, "p99")
+    assert graph.caption == f"{window} from the leader to each follower"
+    assert graph.explanation == f"99th percentile of the {graph.caption}."
