@@ -168,7 +168,7 @@ def source_of(cluster: ClusterSource) -> EventSource:
     addresses = tuple(str(address) for address in config.addresses)
     if recording_path is not None and cluster.recording is None:
         return EventSource(recording_path, None, config.name, addresses)
-    live = LiveFeed().take(log, cluster.state, cluster.now_ns())
+    live = LiveFeed().take(log, cluster.state, cluster.now_ns(), cluster.notes)
     if recording_path is None or not recording_path.exists():
         return EventSource(None, live, config.name, addresses, log.dropped)
     return EventSource(recording_path, live, config.name, addresses)

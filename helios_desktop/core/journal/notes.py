@@ -13,6 +13,9 @@ _UNSAFE_CHARACTERS: Final = re.compile(
     r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028\u2029\u200e\u200f\u202a-\u202e\u2066-\u2069\ud800-\udfff]"
 )
 COLUMNS: Final = "id, at_ns, until_ns, event, text, written_ns"
+INJECTED: Final = "Injected: "
+CLEARED: Final = "Cleared: "
+"""Prefixes of the notes that the demo writes about its faults."""
 
 
 class Note(Struct, frozen=True, gc=False):

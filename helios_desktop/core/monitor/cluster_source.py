@@ -7,6 +7,7 @@ from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.sources.net.address import short_name
 from helios_protocol.timestamps import EpochNs
@@ -34,6 +35,10 @@ class ClusterSource(Protocol):
     @property
     def series(self) -> SeriesStore:
         """The in-memory time series used for graphs."""
+
+    @property
+    def notes(self) -> tuple[Note, ...]:
+        """The in-memory notes. The file at `recording_path` can contain others."""
 
     @property
     def recording_path(self) -> Path | None:

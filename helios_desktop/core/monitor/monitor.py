@@ -139,6 +139,7 @@ class Monitor:
         log = _make_event_log(appender)
         self._projection = ClusterProjection(ClusterState(now_ns=started_ns), log, SeriesStore())
         self.journal = None if appender is None else ProjectionWriter(appender, self._projection)
+        self._notes: dict[int, Note] = {}
 
         # Stagger polling: if a process polled all of its clusters at once, they would all appear to respond slowly.
         self._phase_ns = rng.randrange(_PHASES_NS)
@@ -492,13 +493,20 @@ class Monitor:
 
     # Recording
 
+    @property
+    def notes(self) -> tuple[Note, ...]:
+        """The notes that were added through this monitor, whether or not they have been saved."""
+        return tuple(self._notes.values())
+
     def put_note(self, note: Note) -> None:
-        """Queue a note for saving, replacing any note with the same ID. Does nothing without a journal."""
+        """Add a note, replacing any note with the same ID, and queue it for saving if there is a journal."""
+        self._notes[note.id] = note
         if self.journal is not None:
             self.journal.appender.put_note(note)
 
     def remove_note(self, note_id: int) -> None:
-        """Queue the deletion of the note with the given ID. Does nothing without a journal."""
+        """Remove the note with the given ID, and queue its deletion if there is a journal."""
+        self._notes.pop(note_id, None)
         if self.journal is not None:
             self.journal.appender.remove_note(note_id)
 

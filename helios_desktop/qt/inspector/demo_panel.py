@@ -1,8 +1,8 @@
 """Side panel page for injecting faults into the demo cluster."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import Any, Final, Literal, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QFrame, QGridLayout, QPushButton, QWidget
@@ -10,7 +10,9 @@ from PySide6.QtWidgets import QFrame, QGridLayout, QPushButton, QWidget
 from helios_desktop.core.cluster.ingest.connection_stats import is_reported_down
 from helios_desktop.core.cluster.state import observers_by_node
 from helios_desktop.core.config.cluster_config import DemoAccess, DemoError
+from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.text.formatting import latency_text
+from helios_desktop.demo.injection import NETWORK_FAULTS, Command, inject
 from helios_desktop.qt.commands.palette_entries import PaletteEntry
 from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.style.dimensions import MARGIN
@@ -32,11 +34,7 @@ _MAX_NAMED_NODES: Final = 4
 Larger clusters show only node numbers, because a second row would shift the buttons below.
 """
 
-Command = Mapping[str, Any]
-
 _HEAL: Final[Command] = {"fault": "heal"}
-_NETWORK_FAULTS: Final = frozenset({"partition", "slow", "lose"})
-"""The kinds of fault that `_HEAL` clears."""
 
 
 class NodeFault(NamedTuple):
@@ -224,7 +222,7 @@ class DemoPanel(QWidget):
             self._send([{**fault.end, fault.key: node}])
         else:
             # A partition cannot be healed on its own, so re-inject the other network faults afterwards.
-            network_faults = [active for active in self._active_faults() if active["fault"] in _NETWORK_FAULTS]
+            network_faults = [active for active in self._active_faults() if active["fault"] in NETWORK_FAULTS]
             self._send([_HEAL, *(active for active in network_faults if not fault.matches(active, node))])
 
     def _heal_all(self) -> None:
@@ -249,20 +247,20 @@ class DemoPanel(QWidget):
         self._send([{"fault": fault, "node": self._node}])
 
     def _send(self, commands: Sequence[Command]) -> None:
-        if self._view.demo is not None:
-            self._tasks.start(self._send_all(self._view.demo, commands))
+        if self._view.demo is not None and self._view.live is not None:
+            self._tasks.start(self._send_all(self._view.demo, self._view.live, commands))
 
-    async def _send_all(self, demo: DemoAccess, commands: Sequence[Command]) -> None:
+    async def _send_all(self, demo: DemoAccess, monitor: Monitor, commands: Sequence[Command]) -> None:
         message = ""
-        for command in commands:
-            try:
-                await demo.fault(command)
-            except DemoError as error:
-                message = str(error)
+        try:
+            await inject(demo, monitor, commands)
+        except DemoError as error:
+            message = str(error)
 
         if demo is self._view.demo:
             show_text(self.error, message)
             self.refresh()
+            self._view.notes_changed.emit()
 
     def _copy(self, what: str) -> None:
         if self._view.demo is not None:

@@ -91,7 +91,9 @@ def test_old_demo_journals_without_notes_are_deleted(tmp_path: Path) -> None:
         open_journal(path).close()
         os.utime(path, (number, number))
     add_note(paths[0], new_note("keep this", 1_000, 5))
-    os.utime(paths[0], (0, 0))
+    add_note(paths[1], new_note("Injected: node1 stopped", 1_000, 5))
+    for path in paths[:2]:
+        os.utime(path, (0, 0))
     remove_old_demos(tmp_path)
     assert sorted(tmp_path.glob("*.journal")) == [paths[0], *paths[-KEPT_DEMOS:]]
 

@@ -80,6 +80,28 @@ async def test_heal_all_clears_every_kind(panel: DemoPanel, demo: FakeDemo, faul
     await until(lambda: not demo.active_faults())
 
 
+@pytest.mark.parametrize(
+    ("button", "fault"),
+    [
+        ("stop", "node1 stopped"),
+        ("partition", "node1 partitioned"),
+        ("outbound", "outbound traffic of node1 blocked"),
+        ("slow", "200 ms latency on node1"),
+    ],
+)
+async def test_only_the_toggled_fault_is_noted(
+    panel: DemoPanel, demo: FakeDemo, live: FakeCluster, button: str, fault: str
+) -> None:
+    await demo.fault({"fault": "slow", "node": "node2", "delay_ms": 50})
+
+    click(panel.buttons[button])
+    await until(lambda: is_on(panel.buttons[button]))
+    click(panel.buttons[button])
+    await until(lambda: not is_on(panel.buttons[button]))
+
+    assert [" ".join(note.text.split()) for note in live.monitor.notes] == [f"Injected: {fault}", f"Cleared: {fault}"]
+
+
 async def test_buttons_follow_another_client(panel: DemoPanel, demo: FakeDemo) -> None:
     await demo.fault({"fault": "partition", "nodes": ["node1", "node2"], "one_way": True})
     await demo.fault({"fault": "speed", "factor": 7})

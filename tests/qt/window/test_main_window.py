@@ -255,6 +255,19 @@ async def test_demo_panel_needs_own_gateway(
     assert not watching.panels.demo.isVisible()
 
 
+async def test_injected_fault_is_on_the_graphs_and_in_the_timeline(
+    watching: MainWindow, live: FakeCluster, demo: FakeDemo
+) -> None:
+    show(watching.view, live.monitor, demo)
+    watching.throttle.refresh()
+
+    click(watching.panels.demo.leader)
+
+    await until(lambda: watching.panels.charts.notes)
+    assert [note.text for note in watching.panels.charts.notes] == ["Injected: node1 stopped"]
+    assert "Injected: node1 stopped" in [row.text for row in watching.panels.timeline.page.rows]
+
+
 # Hold
 
 
