@@ -145,7 +145,7 @@ class SeriesStore:
         if key.kind == "commit_rate":
             # Any server can supply this rate, so it continues while another server reports.
             has_gap = has_gap and _has_gap(state, None, series)
-            origin = source
+            origin = series.origin  # checkpoints of earlier releases name a server
 
         is_after_gap = interrupted_ns > series.last_s * NS or has_gap
         series.append(at_ns / NS, value, origin=origin, is_after_gap=is_after_gap, valid_s=valid_s)
