@@ -74,6 +74,7 @@ class Gateway:
     spellings:      keys of `SPELLINGS`, for the "guide" dialect
     reported_id:    the reported node ID, which may be wrong
     clock_offset_s: how far ahead the host's clock is
+    period_s:       interval between statuses
     """
 
     def __init__(self, node: str, cluster: RaftCluster, *, dialect: str, phase_s: float, delay_s: float) -> None:
@@ -85,6 +86,7 @@ class Gateway:
         self.spellings: Sequence[str] = ()
         self.reported_id = node
         self.clock_offset_s = 0.0
+        self.period_s = STATUS_PERIOD_S
         self._cluster = cluster
         self._queue = cluster.event_queue
         self._dialect = dialect
@@ -94,7 +96,7 @@ class Gateway:
         self._backlog: list[Handler] = []
         self._runs = 0
         self._start_run()
-        self._queue.schedule(self._queue.now + phase_s, self._send_status, "status_update" if is_go else "status")
+        self._queue.schedule(self._queue.now + phase_s, self._send_periodic_status, 0)
         if not is_go:
             self._queue.schedule(self._queue.now + phase_s % LATENCY_PERIOD_S, self._send_latency, 0)
             self._queue.schedule(self._queue.now + phase_s, self._send_uptime, 0)
@@ -195,13 +197,17 @@ class Gateway:
         if not self._is_go and self.is_listening and not self.is_frozen:
             self._publish(message_type, body)
 
-    def _send_status(self, message_type: str) -> None:
-        self._queue.schedule(self._queue.now + STATUS_PERIOD_S, self._send_status, message_type)
+    def send_status(self) -> None:
+        """Send the node's status to clients, or an error if the node has none."""
         if self._can_send():
             if self._has_status:
-                self._publish(message_type, self._status())
+                self._publish("status_update" if self._is_go else "status", self._status())
             elif not self._is_go:
                 self._publish("error", self._no_status)
+
+    def _send_periodic_status(self, _: int) -> None:
+        self._queue.schedule(self._queue.now + self.period_s, self._send_periodic_status, 0)
+        self.send_status()
 
     def _send_latency(self, _: int) -> None:
         self._queue.schedule(self._queue.now + LATENCY_PERIOD_S, self._send_latency, 0)

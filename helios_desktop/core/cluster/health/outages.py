@@ -35,6 +35,7 @@ from helios_desktop.core.cluster.health.writes import WriteVerdict
 from helios_desktop.core.cluster.state import MAX_SPANS, WriteProgress
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Certainty, Outage
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
@@ -119,7 +120,7 @@ class _OutageFacts:
         """
         proofs_ns = []
         if self.old_advances:
-            proofs_ns.append(self.old_advances[-1].after_ns)
+            proofs_ns.append(self.old_advances[-1].last_write_ns.earliest)
         if self.state.outages:
             proofs_ns.append(self.state.outages[-1].lasted_until_ns)
         # A majority keeps responding during a write stall, so `led_ns` only bounds the loss of a leader or quorum.
@@ -200,7 +201,7 @@ def _begin(facts: _OutageFacts) -> Outage:
     if facts.verdict.is_probably_stopped and not facts.new_term:
         return _begin_with_silence(facts)
     if _begins_with_last_write(facts):
-        wrote_ns = facts.old_advances[-1].at_ns
+        wrote_ns = facts.old_advances[-1].last_write_ns.latest
         return Outage(TimeBounds(min(facts.not_before_ns, wrote_ns), wrote_ns), wrote_ns, was_busy_before=True)
     earliest_ns = min(facts.not_before_ns, facts.now_ns) or facts.now_ns
     return Outage(TimeBounds(earliest_ns, facts.now_ns), facts.now_ns, is_begin_seen=_is_begin_seen(facts))
@@ -297,19 +298,17 @@ def _do_commits_show_election(facts: _OutageFacts) -> bool:
     if term <= max(facts.advances[0].term, led_term):
         return False
 
-    # A follower that has just voted reports the old leader's last commits under the new term. They are old if a member
-    # without a leader has them too.
-    evidence = facts.evidence
-    leaderless = filter(None, map(evidence.status, filter(evidence.has_no_leader, evidence.valid_observers)))
-    if any(
-        (status.term or 0) >= term and (status.progress or 0) >= facts.advances[-1].progress for status in leaderless
-    ):
-        return False
-
     old_advances = [advance for advance in facts.advances if advance.term < term]
-    old_ns = old_advances[-1].at_ns
+    old_ns = old_advances[-1].last_write_ns.latest
     new_ns = facts.advances[len(old_advances)].at_ns
-    return new_ns - old_ns <= _MAX_UNSEEN_NS
+
+    # A follower that has just voted reports the old leader's last commits under the new term. Unless commits were seen
+    # to pause in between, the term is only known to have a leader once a follower stays in it.
+    observers = facts.evidence.valid_observers.values()
+    in_term = (observer for observer in observers if observer.report.latest_term == term)
+    has_paused = facts.advances[-1].after_ns - old_ns >= facts.min_pause_ns
+    has_leader = has_paused or any(map(is_steady_follower, in_term))
+    return has_leader and new_ns - old_ns <= _MAX_UNSEEN_NS
 
 
 # --- Start time -------------------------------------------------------------------------------------------------------
@@ -323,8 +322,7 @@ def _begin_with_silence(facts: _OutageFacts) -> Outage:
     silent_ns = facts.verdict.silent_ns
     was_busy = was_busy_at(facts.evidence, silent_ns)
     if was_busy:
-        earliest_ns = facts.advances[-1].after_ns
-        latest_ns = facts.advances[-1].at_ns
+        earliest_ns, latest_ns = facts.advances[-1].last_write_ns
     else:
         earliest_ns = silent_ns - facts.period_ns
         latest_ns = silent_ns
@@ -472,7 +470,19 @@ def _is_backlog_stuck(outage: Outage, facts: _OutageFacts) -> bool:
 def _first_write_after(outage: Outage, facts: _OutageFacts) -> WriteProgress | None:
     # A write in the poll that still showed the outage does not count: a full database accepts deletions.
     after_ns = max(outage.lasted_until_ns + facts.period_ns // 4, outage.began_ns.latest)
-    return next((advance for advance in facts.advances if advance.at_ns > after_ns), None)
+    for advance in facts.advances:
+        # A member's first status in an outage can show commits from before it, under any term that it has voted in.
+        may_be_older = advance.after_ns < outage.began_ns.latest and not _is_still_led(advance.term, facts)
+        if advance.at_ns > after_ns and not may_be_older:
+            return advance
+    return None
+
+
+def _is_still_led(term: int, facts: _OutageFacts) -> bool:
+    """Return whether `term` may still have a leader. In a split brain, two terms do."""
+    reports = (observer.report for observer in facts.evidence.valid_observers.values())
+    is_claimed = any(report.has_role(Role.LEADER) and report.latest_term == term for report in reports)
+    return not facts.verdict.is_electing and (is_claimed or term >= (facts.leadership.term or 0))
 
 
 def _end_with_write(outage: Outage, advance: WriteProgress, facts: _OutageFacts) -> Outage:
@@ -482,9 +492,10 @@ def _end_with_write(outage: Outage, advance: WriteProgress, facts: _OutageFacts)
         return replace(outage, ended_ns=advance.at_ns if is_found_late else facts.now_ns)
     if has_missed_writes(facts.history, outage.began_ns.latest):
         return replace(outage, ended_ns=advance.at_ns)
-    paused_until_ns = (
-        advance.after_ns if outage.shortest_ns else _election_until_ns(outage.began_ns.latest, advance, facts)
-    )
+
+    # Writes that came too soon to prove the recovery may still have been the first ones.
+    first = next(other for other in facts.advances if other.last_write_ns.latest > outage.lasted_until_ns)
+    paused_until_ns = first.after_ns if outage.shortest_ns else _election_until_ns(outage.began_ns.latest, first, facts)
     return replace(outage, lasted_until_ns=max(outage.lasted_until_ns, paused_until_ns), ended_ns=advance.at_ns)
 
 

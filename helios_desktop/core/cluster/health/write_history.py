@@ -55,7 +55,8 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
 
     is_same_poll = advances and advance.at_ns - advances[-1].at_ns < observer.capabilities.status_period_ns // 4
     if is_same_poll and advances[-1].term == advance.term:
-        return replace(history, highest=highest)
+        advance = replace(advances[-1], later_ns=advance.last_write_ns)
+        advances = advances[:-1]
     return replace(history, highest=highest, advances=(*advances[1 - KEPT_ADVANCES :], advance))
 
 

@@ -1,0 +1,85 @@
+"""The range of an outage contains the true pause between two commits."""
+
+from collections import Counter
+from collections.abc import Iterator
+from typing import Final
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from helios_desktop.core.model.incident import Certainty
+from tests.replays.simulation.gateway import DIALECTS, simulated_s
+from tests.replays.simulation.pauses import FAULTS, PausePlan, PauseRun
+from tests.support.examples import examples
+from tests.tiers import slow_except
+
+ERROR_S: Final = 0.2
+PLANS: Final = st.builds(
+    PausePlan,
+    seed=st.integers(0, 2**32),
+    fault=st.sampled_from(FAULTS),
+    nodes=st.sampled_from((3, 5)),
+    dialect=st.sampled_from(DIALECTS),
+    watched=st.none() | st.integers(0, 2),
+    period_s=st.sampled_from((1.0, 5.0)),
+    write_s=st.sampled_from((0.05, 0.2, 0.5)),
+    lead_s=st.integers(0, 300).map(lambda tenths: 30 - tenths / 10),
+    length_s=st.integers(30, 250).map(lambda tenths: tenths / 10),
+    extra_s=st.none() | st.floats(0, 1.5),
+)
+REGRESSIONS: Final = {
+    "commits just after a status": PausePlan(0, "freeze leader", period_s=1.0, lead_s=21.3),
+    "first write just after a status": PausePlan(
+        113, "isolate leader", dialect="ours", period_s=1.0, write_s=0.05, lead_s=0.4, length_s=23.41
+    ),
+    "leader has not noticed its isolation": PausePlan(
+        419, "isolate leader", dialect="go", watched=0, period_s=1.0, write_s=0.05, lead_s=14.95
+    ),
+    "old commits in a short-lived term": PausePlan(
+        601, "isolate leader", nodes=5, dialect="ours", write_s=0.5, lead_s=9.458, length_s=13.625
+    ),
+}
+
+
+def false_claims(run: PauseRun) -> Iterator[str]:
+    """Yield each false claim, including those that the monitor corrected later."""
+    for outage in run.monitor.stated:
+        if outage.certainty is Certainty.LOCAL:
+            continue  # its range is about the monitored nodes
+        pause = run.pause_of(outage)
+        shortest_s, longest_s = outage.range_s
+        if shortest_s is not None and shortest_s > pause.length_s + ERROR_S:
+            yield f"minimum too long: {outage.sentence} {pause}"
+        if longest_s is not None and longest_s < pause.length_s - ERROR_S:
+            yield f"maximum too short: {outage.sentence} {pause}"
+
+    outages = run.monitor.state.outages
+    for outage in outages:
+        pause = run.pause_of(outage)
+        working_s = [at_s for at_s in run.monitor.seen_s.values() if at_s <= pause.since_s]
+        if pause.length_s > run.plan.write_s + ERROR_S and simulated_s(outage.began_ns.latest) < max(
+            working_s, default=0
+        ):
+            yield f"dated before new commits: {outage.sentence} {pause}"
+
+    for pause, count in Counter(map(run.pause_of, outages)).items():
+        if count > 1:
+            yield f"several rows: {pause}"
+
+
+@pytest.mark.slow
+@examples(40)
+@given(PLANS)
+def test_outage_contains_the_true_pause(plan: PausePlan) -> None:
+    assert not list(false_claims(PauseRun(plan)))
+
+
+@pytest.mark.parametrize(
+    "name", slow_except(REGRESSIONS, "commits just after a status", "first write just after a status")
+)
+def test_known_plan_has_a_true_outage(name: str) -> None:
+    run = PauseRun(REGRESSIONS[name])
+
+    assert run.monitor.state.outages
+    assert not list(false_claims(run))
