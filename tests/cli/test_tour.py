@@ -29,6 +29,8 @@ async def test_failover_is_printed_and_exported(folder: Path, out: OutputStream)
     assert new_leader != old_leader
     assert f"{new_leader} became leader" in text
     assert text.count("\nHealthy\n") == 2
+    assert len(re.findall(r":\d\d . Writes", text)) == 1
+    assert text.count("Subscription turned off") == 1
     assert len(text.splitlines()) <= 50
 
     assert f"{new_leader} became leader" in (folder / "timeline.csv").read_text("utf-8")
