@@ -116,8 +116,10 @@ class SpecServer:
         if await request.json() != self.login:
             raise web.HTTPUnauthorized
         token = secrets.token_hex(32)
-        self.tokens.append(token if self.expires_s is None else jwt.encode({"exp": self.expires_s}, token))
-        return web.json_response({"token": self.tokens[-1]})
+        if self.expires_s is not None:
+            token = jwt.encode({"exp": self.expires_s}, jwt.Key.from_secret(token))
+        self.tokens.append(token)
+        return web.json_response({"token": token})
 
     async def stream(self, request: web.Request) -> web.WebSocketResponse:
         """Handle `GET /ws/cluster`."""

@@ -307,16 +307,14 @@ class AuthService:
                 return None
             payload = jwt.decode(
                 token,
-                key.secret,
-                algorithms=[_ALGORITHM],
+                jwt.Key.from_secret(key.secret, _ALGORITHM),
                 issuer=_NAME,
                 audience=_NAME,
                 # Expiry is checked by `check`, with our own clock.
                 options={"verify_exp": False, "verify_iat": False, "verify_nbf": False},
             )
             return msgspec.convert(payload, _JwtClaims)
-        except (jwt.InvalidTokenError, msgspec.ValidationError, RecursionError):
-            # Older versions of PyJWT raise RecursionError if the header is nested too deeply.
+        except (jwt.InvalidTokenError, msgspec.ValidationError):
             return None
 
     def _issue(self, sid: str, session: _LoginSession) -> LoginResponse:
@@ -338,7 +336,7 @@ class AuthService:
         import jwt  # noqa: PLC0415 - as in `_claims`
 
         key = self._keys.current()
-        token = jwt.encode(claims, key.secret, algorithm=_ALGORITHM, headers={"kid": key.kid})
+        token = jwt.encode(claims, jwt.Key.from_secret(key.secret, _ALGORITHM), headers={"kid": key.kid})
         return LoginResponse(
             token, expires_in=self._lifetimes.life_s, refresh_token=self._refresh_token(sid, session.refresh_count)
         )

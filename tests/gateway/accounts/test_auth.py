@@ -251,7 +251,8 @@ async def test_other_jwt_algorithms_are_rejected(auth: AuthService, algorithm: s
     if algorithm in {"HS384", "HS512"}:
         result = jwt.decode(token, options={"verify_signature": False})
         # Even by the right key.
-        token_signature = jwt.encode(result, key.secret + bytes(32), algorithm, headers={"kid": key.kid})
+        signing_key = jwt.Key.from_secret(key.secret + bytes(32), algorithm)
+        token_signature = jwt.encode(result, signing_key, headers={"kid": key.kid})
         assert auth.check(token_signature) is None
 
 
@@ -261,8 +262,7 @@ def forged(auth: AuthService, token: str, changes: dict[str, Any], kid: str | No
     claims = jwt.decode(token, options={"verify_signature": False}) | changes
     return jwt.encode(
         {name: claim for name, claim in claims.items() if claim is not None},
-        key.secret,
-        "HS256",
+        jwt.Key.from_secret(key.secret),
         headers={"kid": key.kid if kid is None else kid},
     )
 

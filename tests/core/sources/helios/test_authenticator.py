@@ -17,7 +17,7 @@ def make_tokens(token: str = "", *, has_login: bool = True) -> Tokens:
 
 
 def make_jwt(exp_s: float) -> str:
-    return jwt.encode({"exp": exp_s}, "k" * 32, algorithm="HS256")
+    return jwt.encode({"exp": exp_s}, jwt.Key.from_secret("k" * 32))
 
 
 def test_missing_token_needs_a_login_if_the_user_can_log_in() -> None:

@@ -9,17 +9,17 @@ from helios_desktop.core.sources.helios.rest import token_expiry_s
 from helios_protocol.endpoints import LoginRequest, LoginResponse, RefreshRequest
 from helios_protocol.json_codec import decode_as, encode
 
-KEY = "k" * 32
+KEY = jwt.Key.from_secret("k" * 32)
 
 
 @pytest.mark.parametrize("length", range(20))
 def test_expiry_of_a_jwt_is_decoded(length: int) -> None:
-    assert token_expiry_s(jwt.encode({"exp": 1_800_000_000, "sub": "a" * length}, KEY, "HS256")) == 1_800_000_000
+    assert token_expiry_s(jwt.encode({"exp": 1_800_000_000, "sub": "a" * length}, KEY)) == 1_800_000_000
 
 
 def test_opaque_token_has_no_expiry() -> None:
     assert token_expiry_s("393da6a811605dacee3d71d4bac51661c32a3e66bc372c245d506efde13ac42c") is None
-    assert token_expiry_s(jwt.encode({"sub": "admin"}, KEY, "HS256")) is None
+    assert token_expiry_s(jwt.encode({"sub": "admin"}, KEY)) is None
 
 
 @pytest.mark.slow
