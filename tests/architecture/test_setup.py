@@ -166,11 +166,9 @@ def test_skip_summary_lists_requirements(tmp_path: Path, monkeypatch: pytest.Mon
     )
 
 
-def test_lock_excludes_qt_that_aborts_on_python_3_11() -> None:
-    lock = (ROOT / "requirements.lock").read_text("utf-8")
-    old = re.search(r"^pyside6-essentials==(\S+) ; python_full_version < '3.12'", lock, re.MULTILINE)
-    assert old is not None
-    assert tuple(int(part) for part in old[1].split(".")) < (6, 12)
+def test_lock_has_one_qt_for_all_pythons() -> None:
+    (requirement,) = (pin.requirement for pin in read_lock() if pin.name == "pyside6-essentials")
+    assert ";" not in requirement
 
 
 @posix_shell
