@@ -68,6 +68,11 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
         load_qt()
 
 
+def pytest_configure() -> None:
+    """Allow skips, now that pytest can report them."""
+    SkipQt.can_skip = True
+
+
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Check for the programs listed in `needs` markers before any fixture uses them."""
     if absent := [name for mark in item.iter_markers("needs") for name in mark.args if not shutil.which(name)]:

@@ -1,13 +1,11 @@
 """Tests for argument parsing, usage errors and help output."""
 
 import errno
-import faulthandler
 import io
 import os
-import sqlite3
 import sys
-from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import asynccontextmanager, closing
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
 from datetime import UTC
 from importlib import import_module
 from pathlib import Path
@@ -35,30 +33,15 @@ from helios_desktop.core.export.formats import Format
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.recordings.time_parser import BeforeEnd, TimeOfDay
-from helios_desktop.demo.demo_cluster import DemoOptions
-from helios_desktop.qt.app import startup
-from helios_desktop.qt.app.screenshot import Screenshot
-from helios_desktop.qt.app.single_instance import OpenRequest
 from helios_protocol.message_types import PERIODIC_TYPES
 from helios_protocol.timestamps import NS
-from tests.support.systems import STATE_HOME
+
+pytestmark = pytest.mark.usefixtures("same_process")
 
 Passed = Callable[[str, str], list[Any]]
 PART = "--since -30m --until 10:30 a.helios"
 BOUNDS = TimeRange(BeforeEnd(1800 * NS), TimeOfDay(10, 30))
 A, B = Path("a.helios"), Path("b")
-
-
-@pytest.fixture(autouse=True)
-def same_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """Isolate the test process from the process-wide side effects of `main`."""
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv(STATE_HOME, str(tmp_path))
-    monkeypatch.setattr(faulthandler, "enable", lambda _file: None)
-    monkeypatch.setattr(faulthandler, "disable", lambda: None)
-    umask = os.umask(0o077)
-    yield
-    os.umask(umask)
 
 
 @pytest.fixture
@@ -86,70 +69,6 @@ def invoke(monkeypatch: pytest.MonkeyPatch) -> Passed:
         return calls
 
     return run
-
-
-WITH_PAST = DemoOptions(has_past=True)
-
-
-@pytest.fixture
-def start_gui(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], startup.StartOptions]:
-    """Return a function that runs a command line and captures the GUI's start options."""
-    starts: list[startup.StartOptions] = []
-    monkeypatch.setenv("QT_QPA_PLATFORM", "offscreen")
-
-    def open_window(start: startup.StartOptions) -> int:
-        starts.append(start)
-        return 0
-
-    def run(line: str) -> startup.StartOptions:
-        assert main.main(line.split()) == 0
-        return starts.pop()
-
-    monkeypatch.setattr(startup, "run", open_window)
-    return run
-
-
-@pytest.mark.parametrize(
-    ("line", "expected"),
-    [
-        ("", OpenRequest(demo=WITH_PAST)),
-        ("--demo", OpenRequest(SourceOptions(is_demo=True), demo=WITH_PAST)),
-        (
-            "--nodes 5 --seed 0 --speed 10 --random-faults",
-            OpenRequest(demo=DemoOptions(5, 0, 10.0, has_random_faults=True, has_past=True)),
-        ),
-        ("Production --user ops", OpenRequest(SourceOptions(name="Production", username="ops"), demo=WITH_PAST)),
-        ("--connect tail", OpenRequest(SourceOptions(name="tail"), demo=WITH_PAST)),
-        ("--connect=-odd", OpenRequest(SourceOptions(name="-odd"), demo=WITH_PAST)),
-        ("helios://gw:8443", OpenRequest(link="helios://gw:8443", demo=WITH_PAST)),
-        ("file:///home/ada/a%20night.helios", OpenRequest(recording=Path("/home/ada/a night.helios"), demo=WITH_PAST)),
-        ("./x.db", OpenRequest(recording=Path("x.db"), demo=WITH_PAST)),
-    ],
-)
-def test_gui_open_request(line: str, expected: OpenRequest, start_gui: Callable[[str], startup.StartOptions]) -> None:
-    assert start_gui(line).request == expected
-
-
-def test_screenshot_options(start_gui: Callable[[str], startup.StartOptions]) -> None:
-    start = start_gui("--demo --screenshot a.png --after 3 --size 1600x900 --theme dark")
-    assert start.screenshot == Screenshot(Path("a.png"), 3.0, (1600, 900))
-    assert start.theme == "dark"
-    assert start_gui("a.helios --screenshot a.png").screenshot == Screenshot(Path("a.png"), 5.0, (1280, 800))
-    assert start_gui("--demo").screenshot is None
-
-
-def test_source_can_be_a_recording(start_gui: Callable[[str], startup.StartOptions]) -> None:
-    Path("prod").write_text("any file", encoding="utf-8")
-    for folder in ("localhost", "etcd", "night"):
-        Path(folder).mkdir()
-    assert start_gui("absent.helios").request == OpenRequest(recording=Path("absent.helios"), demo=WITH_PAST)
-    for line in ("prod", "night", "./etcd"):
-        assert start_gui(line).request == OpenRequest(recording=Path(line), demo=WITH_PAST)
-    with closing(sqlite3.connect("tail")) as database:
-        database.execute("CREATE TABLE any (value)")
-    assert start_gui("./tail").request == OpenRequest(recording=Path("tail"), demo=WITH_PAST)
-    for line in ("localhost", "etcd", "--connect prod", "http://prod.helios", "prod:8080", "n" * 5000):
-        assert start_gui(line).request == OpenRequest(SourceOptions(name=line.split()[-1]), demo=WITH_PAST)
 
 
 @pytest.mark.parametrize(

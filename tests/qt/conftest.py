@@ -15,7 +15,8 @@ from helios_desktop.qt.style.theme import DARK, apply_colours
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.captured_cluster import FakeGoCluster
 from tests.support.fake_demo import FakeDemo
-from tests.support.fakes import FakeCluster, FakeHost
+from tests.support.fakes import FakeCluster
+from tests.support.qt.fakes import FakeHost
 from tests.support.recordings import record_failover, wait_until_written
 from tests.support.window import main_window
 

@@ -31,8 +31,9 @@ from helios_desktop.qt.inspector.incident_details import IncidentDetails
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Start, Stop
 from tests.support.fake_demo import FakeDemo
-from tests.support.fakes import FakeCluster, FakeHost
+from tests.support.fakes import FakeCluster
 from tests.support.qt import user
+from tests.support.qt.fakes import FakeHost
 from tests.support.qt.steps import is_loaded
 from tests.support.recordings import NODES, open_recorder, replay_of_copy, wait_until_written
 from tests.support.waiting import until

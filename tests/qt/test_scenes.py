@@ -23,8 +23,9 @@ from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.qt.scenes import check_picture, check_scene, check_text, matches_picture, scene_lines
 from tests.qt.settling import settle
-from tests.support.fakes import START_S, FakeCluster, show
+from tests.support.fakes import START_S, FakeCluster
 from tests.support.qt import user
+from tests.support.qt.fakes import show
 from tests.support.qt.graphs import hover_tooltip, legend_cell, pixel_at_time
 from tests.support.recordings import NODES, start_recorded_cluster, wait_until_written
 from tests.support.reports import real_recording

@@ -18,8 +18,9 @@ from helios_protocol.timestamps import NS
 from tests.qt.scenes import check_text
 from tests.qt.settling import settle
 from tests.replays.sequences.recording import RECORDINGS, read_recording
-from tests.support.fakes import FakeCluster, show
+from tests.support.fakes import FakeCluster
 from tests.support.qt import user
+from tests.support.qt.fakes import show
 from tests.support.reports import event_row_texts, record, report, summary_paragraphs
 
 STORIES: Final = {

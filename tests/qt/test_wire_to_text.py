@@ -12,9 +12,10 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.settling import settle
 from tests.support.command_line import run
-from tests.support.fakes import FakeCluster, show
+from tests.support.fakes import FakeCluster
 from tests.support.qt import user
 from tests.support.qt.app import collapse_whitespace
+from tests.support.qt.fakes import show
 from tests.support.qt.graphs import legend
 from tests.support.reducer_driver import ReducerDriver
 from tests.support.reports import real_recording, record

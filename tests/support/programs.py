@@ -28,6 +28,8 @@ _PACKAGES: Final = {
     "unshare": ("util-linux",) * 3,
 }
 """Debian, Fedora and Arch package names, where they differ from the program name."""
+_GUI_PACKAGES: Final = frozenset({"PySide6", "dbus_fast", "pyqtgraph", "qasync", "shiboken6"})
+"""Packages that `make test` does not install without Qt's libraries."""
 _MISSING: Final = re.compile(r"Missing: (.+?)\. ")
 
 
@@ -76,10 +78,16 @@ needs: Final = pytest.mark.needs
 class SkipQt:
     """A `sys.meta_path` finder that skips any test or module importing Qt, for systems without Qt's libraries."""
 
+    can_skip = False
+    """False while pytest loads the `conftest.py` files of its arguments, where a skip would print a traceback."""
+
     def find_spec(self, name: str, _path: Sequence[str] | None = None, _target: object = None) -> None:
-        """Skip the test if `name` is a Qt module; otherwise defer to the next finder."""
-        if name.startswith("PySide6.Qt"):
-            skip_unless_ci(missing(QT))
+        """Skip the test if `name` is a GUI package; otherwise defer to the next finder."""
+        if name not in _GUI_PACKAGES:
+            return
+        if not self.can_skip:
+            raise SystemExit(skipped_line([missing(QT)]))
+        skip_unless_ci(missing(QT))
 
 
 needs_qt: Final = pytest.mark.usefixtures("qt_libraries")

@@ -15,7 +15,8 @@ from helios_desktop.core.model.observation import Cause, Kind, Observation, Phas
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import format_timestamp
-from tests.support.fakes import NS, START_S, FakeCluster, FakeHost, show
+from tests.support.fakes import NS, START_S, FakeCluster
+from tests.support.qt.fakes import FakeHost, show
 from tests.support.qt.graphs import ensure_drawn
 from tests.support.qt.steps import wait_for_timeline
 from tests.support.recordings import start_recorded_cluster, wait_until_written

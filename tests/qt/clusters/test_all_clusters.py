@@ -15,7 +15,8 @@ from helios_gateway.simulation.engine.faults import Stop
 from tests.qt.graphs.pixels import column
 from tests.qt.window.two_clusters import name
 from tests.qt.window.two_clusters import window as window  # noqa: PLC0414 - a fixture
-from tests.support.fakes import FakeCluster, FakeHost
+from tests.support.fakes import FakeCluster
+from tests.support.qt.fakes import FakeHost
 from tests.support.qt.simulated import FakeDemoCluster
 from tests.support.qt.user import choose_action, click, press
 from tests.support.recordings import open_recorder

@@ -10,8 +10,9 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import NS, format_timestamp
 from tests.support.fake_demo import FakeDemo
-from tests.support.fakes import FakeCluster, show
+from tests.support.fakes import FakeCluster
 from tests.support.qt import user
+from tests.support.qt.fakes import show
 from tests.support.qt.graphs import latency_report
 from tests.support.waiting import until
 from tests.tools.gallery.stage import Stage, staged

@@ -20,10 +20,10 @@ from helios_desktop.qt.connect.check_runner import RunCheck
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.stored_credentials import StoredCredentials
 from helios_system.tasks import Tasks
-from tests.support.fakes import FakeHost
 from tests.support.go_gateway.gateway import FakeGoGateway
 from tests.support.qt import user
 from tests.support.qt.connection_checks import add_results
+from tests.support.qt.fakes import FakeHost
 from tests.support.waiting import until
 
 

@@ -20,9 +20,9 @@ from helios_desktop.qt.connect.config_builder import make_config
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.stored_credentials import StoredCredentials
 from helios_system.tasks import Tasks
-from tests.support.fakes import FakeHost
 from tests.support.qt import user
 from tests.support.qt.connection_checks import pass_all
+from tests.support.qt.fakes import FakeHost
 from tests.support.systems import HOME, NO_SUCH_FILE
 
 

@@ -11,8 +11,9 @@ from helios_desktop.qt.graphs.selection import GraphSelection
 from helios_desktop.qt.style.theme import DARK
 from tests.qt.graphs.pixels import filled, row
 from tests.qt.rings import Ring
-from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.fakes import NS, START_S, FakeCluster
 from tests.support.qt import user
+from tests.support.qt.fakes import show
 from tests.support.qt.graphs import NBSP, ensure_drawn, fault_row, pixel_at_time, run
 from tests.support.recordings import wait_until_written
 

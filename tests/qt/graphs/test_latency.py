@@ -13,8 +13,9 @@ from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.style import dimensions
 from helios_protocol.topics import ALL_TOPICS, Topic
 from helios_system.tasks import Tasks
-from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.fakes import NS, START_S, FakeCluster
 from tests.support.qt import user
+from tests.support.qt.fakes import show
 from tests.support.qt.graphs import ensure_drawn, graph, latency_report, legend, run, samples
 from tests.support.recordings import advance_cluster
 

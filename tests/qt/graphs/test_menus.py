@@ -12,8 +12,9 @@ from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.graph_list import graph_menu
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.threshold_dialog import ThresholdDialog
-from tests.support.fakes import START_S, FakeCluster, show
+from tests.support.fakes import START_S, FakeCluster
 from tests.support.qt import user
+from tests.support.qt.fakes import show
 from tests.support.qt.graphs import ensure_drawn, graph, labels, run
 
 

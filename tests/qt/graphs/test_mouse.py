@@ -11,8 +11,9 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.qt.graphs.graph_layout import NAME_GAP_PX
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.widgets.painting import measure_text
-from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.fakes import NS, START_S, FakeCluster
 from tests.support.qt import user
+from tests.support.qt.fakes import show
 from tests.support.qt.graphs import (
     drag,
     ensure_drawn,

@@ -8,7 +8,8 @@ import pytest
 from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.graphs.sample_loader import SampleLoader
-from tests.support.fakes import NS, START_S, FakeCluster, show, strict_tasks, view_of
+from tests.support.fakes import NS, START_S, FakeCluster, strict_tasks
+from tests.support.qt.fakes import show, view_of
 from tests.support.recordings import start_recorded_cluster, wait_until_written
 
 

@@ -7,7 +7,8 @@ from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.qt.graphs.time_labels import time_labels
 from helios_desktop.qt.style.theme import DARK
 from tests.qt.graphs.pixels import WIDTH
-from tests.support.fakes import NS, FakeCluster, view_of
+from tests.support.fakes import NS, FakeCluster
+from tests.support.qt.fakes import view_of
 
 pytestmark = pytest.mark.usefixtures("qapp")
 AREA = QRectF(0, 24, WIDTH, 30)

@@ -9,7 +9,8 @@ from PySide6.QtGui import QGuiApplication
 from helios_desktop.qt.inspector.demo_panel import DemoPanel, FaultButton
 from helios_desktop.qt.navigation.view_context import ViewContext
 from tests.support.fake_demo import FakeDemo
-from tests.support.fakes import FakeCluster, show, strict_tasks
+from tests.support.fakes import FakeCluster, strict_tasks
+from tests.support.qt.fakes import show
 from tests.support.qt.user import click
 from tests.support.waiting import until
 

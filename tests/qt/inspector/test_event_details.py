@@ -20,8 +20,9 @@ from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_gateway.simulation.engine.faults import Start, Stop
 from helios_system.tasks import Tasks
-from tests.support.fakes import FakeCluster, select_event, show, strict_tasks, view_of
+from tests.support.fakes import FakeCluster, strict_tasks
 from tests.support.qt import user
+from tests.support.qt.fakes import select_event, show, view_of
 from tests.support.qt.simulated import FakeDemoCluster
 from tests.support.recordings import advance_cluster, events_of
 from tests.support.waiting import until

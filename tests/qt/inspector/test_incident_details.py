@@ -21,8 +21,9 @@ from helios_gateway.simulation.engine.faults import Partition, Stop
 from tests.qt.rings import Ring
 from tests.support.captured_cluster import FakeGoCluster
 from tests.support.etcd.fake_cluster import QUOTA, FakeEtcdCluster, without_metrics
-from tests.support.fakes import NS, FakeCluster, show
+from tests.support.fakes import NS, FakeCluster
 from tests.support.qt import user
+from tests.support.qt.fakes import show
 from tests.support.qt.simulated import FakeDemoCluster
 from tests.support.waiting import until
 

@@ -18,8 +18,9 @@ from helios_protocol.endpoints import RestCall
 from helios_protocol.timestamps import NS
 from tests.support.captured_cluster import FakeGoCluster
 from tests.support.etcd.captures import START_NS, observations
-from tests.support.fakes import FakeCluster, strict_tasks, view_of
+from tests.support.fakes import FakeCluster, strict_tasks
 from tests.support.qt import user
+from tests.support.qt.fakes import view_of
 from tests.support.waiting import until
 
 

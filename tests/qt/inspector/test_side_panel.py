@@ -6,7 +6,8 @@ from PySide6.QtTest import QTest
 
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fake_demo import FakeDemo
-from tests.support.fakes import FakeCluster, FakeHost, show
+from tests.support.fakes import FakeCluster
+from tests.support.qt.fakes import FakeHost, show
 from tests.support.qt.user import choose_action, click
 from tests.support.waiting import until
 

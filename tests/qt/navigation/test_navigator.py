@@ -18,7 +18,8 @@ from helios_desktop.qt.navigation.navigator import UNREADABLE, Navigator
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fake_demo import FakeDemo
-from tests.support.fakes import NS, FakeCluster, FakeHost, SpyMonitor, open_cluster, show
+from tests.support.fakes import NS, FakeCluster, SpyMonitor, open_cluster
+from tests.support.qt.fakes import FakeHost, show
 from tests.support.qt.graphs import ensure_drawn
 from tests.support.qt.steps import click_event, wait_for_selection
 from tests.support.qt.user import choose_action, click, press, wait_for_child

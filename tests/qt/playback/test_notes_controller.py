@@ -12,8 +12,9 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import FakeCluster, show
+from tests.support.fakes import FakeCluster
 from tests.support.files import notes_in
+from tests.support.qt.fakes import show
 from tests.support.qt.graphs import ensure_drawn
 from tests.support.qt.steps import click_event
 from tests.support.qt.user import click, click_row, press, wait_for_child

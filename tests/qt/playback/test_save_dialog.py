@@ -26,7 +26,8 @@ from helios_desktop.qt.playback.save_dialog import SaveDialog, save_report, time
 from helios_desktop.qt.start_page.rows import recent_recordings
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import NS, FakeCluster, show
+from tests.support.fakes import NS, FakeCluster
+from tests.support.qt.fakes import show
 from tests.support.qt.graphs import ensure_drawn
 from tests.support.qt.user import answer, choose_action, click, press, wait_for_child
 from tests.support.reports import read_page, record

@@ -15,9 +15,10 @@ from helios_desktop.qt.commands.help_dialogs import DocsDialog
 from helios_desktop.qt.start_page.rows import add_recording, recent_recordings
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fake_demo import FakeDemo
-from tests.support.fakes import FakeCluster, FakeHost, show
+from tests.support.fakes import FakeCluster
 from tests.support.long_history import record_days, zero_page
 from tests.support.qt import user
+from tests.support.qt.fakes import FakeHost, show
 from tests.support.qt.steps import choose_cluster_action
 from tests.support.qt.user import choose_action, click, press
 from tests.support.recordings import record_failover

@@ -29,7 +29,8 @@ from helios_desktop.qt.widgets.labels import Symbol
 from helios_gateway.simulation.engine.faults import Add, Start, Stop
 from helios_protocol.timestamps import NS
 from tests.support.fake_demo import FakeDemo
-from tests.support.fakes import FakeCluster, SpyMonitor, show
+from tests.support.fakes import FakeCluster, SpyMonitor
+from tests.support.qt.fakes import show
 from tests.support.qt.simulated import FakeDemoCluster
 from tests.support.qt.user import click
 from tests.support.recordings import start_recorded_cluster, wait_until_written

@@ -20,7 +20,8 @@ from helios_desktop.qt.widgets.labels import Symbol
 from helios_gateway.simulation.engine.faults import Partition, Start, Stop
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.qt.rings import Ring
-from tests.support.fakes import FakeCluster, show, view_of
+from tests.support.fakes import FakeCluster
+from tests.support.qt.fakes import show, view_of
 from tests.support.qt.simulated import FakeDemoCluster
 from tests.support.qt.user import click
 from tests.support.recordings import NODES, advance_cluster, start_recorded_cluster

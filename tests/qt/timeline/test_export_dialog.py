@@ -39,9 +39,10 @@ from helios_desktop.qt.timeline.export_dialog import MAX_COPIED, ExportDialog
 from helios_desktop.qt.widgets.base_save_dialog import default_path
 from helios_protocol.messages import PeerChange, ServerError
 from tests.core.timeline.streams import play_stream
-from tests.support.fakes import FakeCluster, show, strict_tasks
+from tests.support.fakes import FakeCluster, strict_tasks
 from tests.support.journals import NS, scenario, write_journal
 from tests.support.qt import user
+from tests.support.qt.fakes import show
 from tests.support.systems import posix_files, sets_time_zone
 from tests.support.waiting import until
 

@@ -15,8 +15,9 @@ from helios_desktop.core.timeline.row import Query, RowKind
 from helios_desktop.qt.timeline.model import Line
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import NS
-from tests.support.fakes import FakeCluster, show
+from tests.support.fakes import FakeCluster
 from tests.support.journals import write_journal
+from tests.support.qt.fakes import show
 from tests.support.reducer_driver import STOPPED
 from tests.support.waiting import until
 

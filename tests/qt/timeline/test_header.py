@@ -13,8 +13,9 @@ from helios_desktop.qt.style.dimensions import WIDE_PX, scaled
 from helios_desktop.qt.timeline.chips import Chips
 from helios_desktop.qt.timeline.event_menu import filter_choices
 from helios_desktop.qt.timeline.header import TimelineHeader
-from tests.support.fakes import FakeCluster, view_of
+from tests.support.fakes import FakeCluster
 from tests.support.qt import user
+from tests.support.qt.fakes import view_of
 
 
 @pytest.fixture

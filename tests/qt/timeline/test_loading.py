@@ -20,8 +20,9 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.loader import STEP
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_system.compat import IS_WINDOWS
-from tests.support.fakes import NS, START_S, FakeCluster, select_event, show, strict_tasks, view_of
+from tests.support.fakes import NS, START_S, FakeCluster, strict_tasks
 from tests.support.qt import user
+from tests.support.qt.fakes import select_event, show, view_of
 from tests.support.qt.user import click
 from tests.support.recordings import NODES, advance_cluster, wait_until_written
 from tests.support.waiting import until

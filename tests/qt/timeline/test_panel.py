@@ -17,8 +17,9 @@ from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.loader import STEP
 from helios_desktop.qt.timeline.row_delegate import elide_message
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import NS, FakeCluster, show
+from tests.support.fakes import NS, FakeCluster
 from tests.support.qt import user
+from tests.support.qt.fakes import show
 from tests.support.qt.steps import wait_for_timeline
 from tests.support.recordings import advance_cluster, elect, replay_of_copy, wait_until_written
 from tests.support.waiting import until

@@ -3,7 +3,8 @@
 import pytest
 
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import FakeCluster, show
+from tests.support.fakes import FakeCluster
+from tests.support.qt.fakes import show
 from tests.support.waiting import until
 
 

@@ -17,7 +17,8 @@ from helios_desktop.qt.connect.config_builder import guess_gateway
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.wording.connection_text import set_aside_text
 from tests.support.captured_cluster import GATEWAYS, FakeGoCluster
-from tests.support.fakes import NS, FakeCluster, RecordingMonitor, view_of
+from tests.support.fakes import NS, FakeCluster, RecordingMonitor
+from tests.support.qt.fakes import view_of
 from tests.support.qt.user import click
 from tests.support.spec_server import EXAMPLES
 

@@ -9,8 +9,9 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import FakeCluster, show
+from tests.support.fakes import FakeCluster
 from tests.support.qt import user
+from tests.support.qt.fakes import show
 from tests.support.qt.steps import wait_for_timeline
 from tests.support.waiting import until
 from tests.tools.gallery.painted import listening

@@ -12,7 +12,8 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.qt.connect.config_builder import guess_gateway
 from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.window.gateway_offer import GatewayDialog, GatewayOffer
-from tests.support.fakes import FakeCluster, show, view_of
+from tests.support.fakes import FakeCluster
+from tests.support.qt.fakes import show, view_of
 from tests.support.qt.user import click, fill
 from tests.support.spec_server import EXAMPLES
 

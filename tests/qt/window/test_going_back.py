@@ -13,9 +13,10 @@ from helios_desktop.core.timeline.row import Query
 from helios_desktop.qt.navigation.navigator import SelectedTime
 from helios_desktop.qt.navigation.state import MIN_RANGE_S, NavigationState, clamp_range
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.fakes import NS, START_S, FakeCluster
 from tests.support.incidents import incident_of
 from tests.support.qt import user
+from tests.support.qt.fakes import show
 from tests.support.qt.graphs import ensure_drawn, pixel_at_time
 from tests.support.qt.steps import click_time, wait_for_selection, wait_for_timeline
 from tests.support.waiting import until

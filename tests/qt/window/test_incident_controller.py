@@ -15,7 +15,8 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.playback.save_dialog import SaveDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Heal, Partition, Stop
-from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.fakes import NS, START_S, FakeCluster
+from tests.support.qt.fakes import show
 from tests.support.qt.graphs import ensure_drawn, hover_tooltip, lane_y, pixel_at_time
 from tests.support.qt.simulated import FakeDemoCluster
 from tests.support.qt.steps import click_event, wait_for_selection, wait_for_timeline

@@ -5,7 +5,7 @@ import pytest
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.core.cluster.checkpoints import relay_checkpoint
 from tests.core.cluster.mutations import SOURCES, mutated, real
-from tests.support.fakes import show
+from tests.support.qt.fakes import show
 
 
 @pytest.mark.slow

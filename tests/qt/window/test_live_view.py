@@ -11,8 +11,9 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.settling import settle
-from tests.support.fakes import NS, FakeCluster, show
+from tests.support.fakes import NS, FakeCluster
 from tests.support.qt import user
+from tests.support.qt.fakes import show
 from tests.support.qt.graphs import ensure_drawn, legend, pixel_at_time, run, stack
 from tests.support.waiting import until
 

@@ -33,8 +33,9 @@ from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fake_demo import FakeDemo
-from tests.support.fakes import FakeCluster, FakeHost, show
+from tests.support.fakes import FakeCluster
 from tests.support.qt.connection_checks import pass_all
+from tests.support.qt.fakes import FakeHost, show
 from tests.support.qt.graphs import stack
 from tests.support.qt.steps import add_gateway, choose_cluster_action, wait_for_selection, wait_for_timeline
 from tests.support.qt.user import choose_action, click, fill, press, turn_wheel, wait_for_child

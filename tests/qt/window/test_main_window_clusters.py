@@ -5,7 +5,8 @@ import pytest
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.qt.commands.palette_entries import TitleIndex, action_entries
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import FakeCluster, show
+from tests.support.fakes import FakeCluster
+from tests.support.qt.fakes import show
 
 
 @pytest.mark.slow

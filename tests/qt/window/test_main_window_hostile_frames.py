@@ -12,7 +12,8 @@ from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.captured_frames import captured_frames
 from tests.support.examples import IS_FUZZING
-from tests.support.fakes import FakeCluster, select_event, show
+from tests.support.fakes import FakeCluster
+from tests.support.qt.fakes import select_event, show
 
 pytestmark = pytest.mark.qt_log_ignore(".*", extend=True)
 

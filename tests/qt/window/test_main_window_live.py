@@ -8,8 +8,8 @@ import pytest
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.demo.embedded_gateway import embedded_gateway
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import show
 from tests.support.monitors import demo_client, demo_config, live_monitor
+from tests.support.qt.fakes import show
 from tests.support.qt.user import click
 from tests.support.waiting import until
 

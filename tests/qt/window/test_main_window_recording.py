@@ -8,7 +8,8 @@ from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.wording.connection_text import recording_text
-from tests.support.fakes import NS, FakeCluster, RecordingMonitor, show
+from tests.support.fakes import NS, FakeCluster, RecordingMonitor
+from tests.support.qt.fakes import show
 from tests.support.qt.user import click
 from tests.support.recordings import record_failover, wait_until_written
 

@@ -8,7 +8,8 @@ from PySide6.QtCore import QSettings, QSize
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import FakeCluster, FakeHost, show
+from tests.support.fakes import FakeCluster
+from tests.support.qt.fakes import FakeHost, show
 from tests.support.qt.user import choose_action
 from tests.support.window import main_window
 

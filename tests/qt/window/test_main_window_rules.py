@@ -7,7 +7,8 @@ from PySide6.QtWidgets import QApplication, QTableView
 
 from helios_desktop.qt.window.layout import tab_stops
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import FakeCluster, show
+from tests.support.fakes import FakeCluster
+from tests.support.qt.fakes import show
 from tests.support.waiting import until
 
 

@@ -8,7 +8,8 @@ from helios_desktop.core.monitor.feeds import RelayedFeed
 from helios_desktop.core.monitor.journal_lookup import key_of
 from helios_desktop.core.text.formatting import minute_text
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import NS, FakeCluster, FakeHost
+from tests.support.fakes import NS, FakeCluster
+from tests.support.qt.fakes import FakeHost
 from tests.support.qt.user import choose, press
 from tests.support.waiting import until
 

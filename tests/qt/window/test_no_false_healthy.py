@@ -9,7 +9,8 @@ import pytest
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.loader import RecordingLoader
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import FakeCluster, show
+from tests.support.fakes import FakeCluster
+from tests.support.qt.fakes import show
 from tests.support.qt.graphs import run
 from tests.support.recordings import start_recorded_cluster, wait_until_written
 from tests.support.reports import report

@@ -16,8 +16,9 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Start, Stop
 from tests.qt.window.random_user import RandomUser
 from tests.support.examples import IS_FUZZING
-from tests.support.fakes import NS, FakeHost
+from tests.support.fakes import NS
 from tests.support.qt import user
+from tests.support.qt.fakes import FakeHost
 from tests.support.qt.graphs import ensure_drawn
 from tests.support.qt.simulated import FakeDemoCluster
 from tests.support.qt.steps import wait_for_timeline

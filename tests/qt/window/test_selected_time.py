@@ -19,7 +19,8 @@ from helios_desktop.qt.navigation.navigator import NOT_RECORDED, UNREADABLE
 from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.fakes import NS, START_S, FakeCluster
+from tests.support.qt.fakes import show
 from tests.support.qt.graphs import (
     ensure_drawn,
     lane_y,

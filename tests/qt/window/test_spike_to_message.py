@@ -16,8 +16,9 @@ from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.graphs.time_range import EVERYTHING
 from helios_desktop.qt.inspector.details_page import message_html
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.fakes import NS, START_S, FakeCluster
 from tests.support.qt import user
+from tests.support.qt.fakes import show
 from tests.support.qt.graphs import (
     NBSP,
     ensure_drawn,

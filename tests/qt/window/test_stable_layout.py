@@ -13,8 +13,9 @@ from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.wording.connection_text import display_level
 from helios_protocol.timestamps import NS
-from tests.support.fakes import FakeCluster, show
+from tests.support.fakes import FakeCluster
 from tests.support.qt import user
+from tests.support.qt.fakes import show
 from tests.support.qt.graphs import ensure_drawn
 from tests.support.recordings import advance_cluster
 from tests.support.waiting import until

@@ -7,7 +7,8 @@ import pytest
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import FakeCluster, FakeHost
+from tests.support.fakes import FakeCluster
+from tests.support.qt.fakes import FakeHost
 
 STAGING = SavedCluster(id="stage", name="staging", addresses=("https://s.example.com",), environment="STAGE")
 

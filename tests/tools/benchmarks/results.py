@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Final
 
 import msgspec
-from PySide6.QtCore import qVersion
 
 from tests.tools.benchmarks.figure import Figure
 
@@ -31,6 +30,8 @@ Results = dict[str, BenchmarkResult]
 
 def measured_now(figures: list[Figure]) -> BenchmarkResult:
     """Tag figures with today's date, the core count, and the Python and Qt versions. No other host data is stored."""
+    from PySide6.QtCore import qVersion  # noqa: PLC0415 - the docs tests load results without Qt
+
     today = datetime.now(UTC).date().isoformat()
     return BenchmarkResult(today, os.cpu_count() or 1, platform.python_version(), qVersion(), tuple(figures))
 

@@ -19,7 +19,8 @@ from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fake_demo import FakeDemo
-from tests.support.fakes import NS, FakeHost, select_event
+from tests.support.fakes import NS
+from tests.support.qt.fakes import FakeHost, select_event
 from tests.support.qt.steps import wait_for_selection
 from tests.support.recordings import open_recorder, wait_until_written
 from tests.support.waiting import until
