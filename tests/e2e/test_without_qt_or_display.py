@@ -162,7 +162,8 @@ def test_tour_saves_screenshot(tmp_path: Path) -> None:
     code, out, err = run(["-m", "helios_desktop", *TOUR], {}, tmp_path)
 
     assert code == 0, err
-    assert out.startswith("No display found")
+    assert out.startswith("Cannot open a window")
+    assert out.splitlines()[-1].startswith("No window was opened. No display found.")
     assert err == ""
     assert "Screenshot: build/demo/window.png" in out
     assert "subscri" in (tmp_path / "build/demo/timeline.csv").read_text("utf-8")
@@ -176,7 +177,8 @@ def test_tour_names_missing_library(tmp_path: Path) -> None:
     code, out, err = run(["-c", WITH_LIBRARIES, "libGL.so.1", *TOUR], {}, tmp_path)
 
     assert code == 0, err
-    assert "Screenshot: skipped. The GUI needs system libraries that are missing: libGL.so.1." in out
+    assert "No display found" in out.splitlines()[-2]
+    assert "missing: libGL.so.1. To install them: " in out.splitlines()[-1]
     assert (tmp_path / "build/demo/timeline.csv").exists()
 
 
@@ -265,4 +267,33 @@ def test_tour_survives_broken_platform_plugin(tmp_path: Path) -> None:
     code, out, err = run(["-c", program, "", *TOUR], {}, tmp_path)
 
     assert code == 0, err
-    assert "Screenshot: skipped. Cannot load Qt's offscreen plugin" in out
+    assert "No screenshot was saved. Cannot load Qt's offscreen plugin" in out.splitlines()[-1]
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux uses X11 and Wayland")
+@needs_qt
+@pytest.mark.parametrize(
+    ("library", "has_qt", "variables", "reason"),
+    [
+        ("", True, {}, "No display found"),
+        ("", True, {"DISPLAY": ":32123"}, "Cannot connect to the display :32123"),
+        ("", True, {"QT_QPA_PLATFORM": "absent"}, 'platform plugin "absent"'),
+        ("", True, {"QT_QPA_PLATFORM": "offscreen"}, "Unset QT_QPA_PLATFORM"),
+        ("libxcb-cursor.so.0", True, {"DISPLAY": ":32123"}, "missing: libxcb-cursor"),
+        ("libxcb-cursor.so.0", False, {"DISPLAY": ":32123"}, "missing: libxcb-cursor"),
+        ("", False, {"DISPLAY": ":32123"}, "The GUI needs Qt"),
+    ],
+)
+def test_failed_tour_ends_with_the_reason_for_no_window(
+    tmp_path: Path, library: str, has_qt: bool, variables: dict[str, str], reason: str
+) -> None:
+    (tmp_path / "build").touch()  # the tour cannot create its output folder
+    program = WITH_LIBRARIES if has_qt else f"import sys; sys.modules['PySide6'] = None{WITH_LIBRARIES}"
+
+    code, out, err = run(["-c", program, library, *TOUR], variables, tmp_path)
+
+    assert code == 1
+    assert "Cannot write to build/demo" in err
+    assert reason in out.splitlines()[-1]
+    assert out.count(reason) == 1
