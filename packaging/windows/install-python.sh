@@ -5,7 +5,6 @@
 source "$(dirname "$0")/common.sh"
 need micromamba uv
 
-# For later Python versions, the lock file pins Qt 6.12, which aborts under Wine 8.
 version=3.11
 [ -e "$1/python.exe" ] || create_conda_folder "$1" "python=$version"
 uv pip install --quiet --no-deps --python-platform x86_64-pc-windows-msvc --python-version "$version" \

@@ -12,7 +12,7 @@ fi
 
 export WINEPREFIX=$1 WINEDEBUG=-all
 # Disable downloads, menu entries and the blocking crash debugger. numpy aborts with Wine's built-in C runtime.
-export WINEDLLOVERRIDES='mscoree,mshtml,winemenubuilder.exe,winedbg.exe=;ucrtbase=n,b'
+export WINEDLLOVERRIDES='mscoree,mshtml,winemenubuilder.exe,winedbg.exe=;mscms,ucrtbase=n,b'
 # Use UTF-8 for file names. Windows programs still get code page 1252.
 export LC_ALL=C.UTF-8
 # These variables are meant for the host's Python, and PYTHONUTF8 would hide encoding bugs.
@@ -34,6 +34,8 @@ add_system_libraries() {
     cp --remove-destination "$folder/ucrtbase.dll" "$folder"/Library/bin/icu??"$icu".dll "$system"
     objdump --private-headers "$system/icuuc$icu.dll" | sed -nE "s/.* (ucnv_\w+)_$icu$/\1 = icuuc$icu.\1_$icu/Ip" | forward icuuc
     echo 'ProcessPrng = advapi32.SystemFunction036' | forward bcryptprimitives
+    # Qt 6.12 reads the screen's colour profile, which aborts in Wine 8. Return 0 instead, which means failure.
+    printf '%s = kernel32.IsDebuggerPresent\n' OpenColorProfileW WcsCreateIccProfile GetColorProfileFromHandle CloseColorProfile | forward mscms
 }
 
 if [ ! -e "$WINEPREFIX/ready" ]; then
