@@ -102,6 +102,8 @@ def pytest_collection_finish() -> None:
     """Re-enable the garbage collector, excluding long-lived objects such as test items from future scans."""
     gc.freeze()
     gc.enable()
+    # From here on, code that probes for Qt, such as `doctor`, must get the real answer. Tests use `needs_qt`.
+    sys.meta_path[:] = [finder for finder in sys.meta_path if not isinstance(finder, SkipQt)]
 
 
 @pytest.fixture(scope="module", autouse=True)

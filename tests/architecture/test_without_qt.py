@@ -37,7 +37,7 @@ def run_pytest(tmp_path_factory: pytest.TempPathFactory) -> Pytest:
 def test_quick_tier_skips_only_gui_modules(run_pytest: Pytest, tmp_path: Path) -> None:
     report = tmp_path / "report.xml"
 
-    process = run_pytest("-k", "test_sampling.py or test_main.py", f"--junitxml={report}")
+    process = run_pytest("-k", "test_sampling.py or test_main.py or test_doctor.py", f"--junitxml={report}")
 
     assert process.returncode == 0, process.stdout
     assert process.stdout.splitlines()[-2].startswith(ADVICE)

@@ -76,13 +76,13 @@ needs: Final = pytest.mark.needs
 
 
 class SkipQt:
-    """A `sys.meta_path` finder that skips any test or module importing Qt, for systems without Qt's libraries."""
+    """A `sys.meta_path` finder that skips any test module importing Qt, for systems without Qt's libraries."""
 
     can_skip = False
     """False while pytest loads the `conftest.py` files of its arguments, where a skip would print a traceback."""
 
     def find_spec(self, name: str, _path: Sequence[str] | None = None, _target: object = None) -> None:
-        """Skip the test if `name` is a GUI package; otherwise defer to the next finder."""
+        """Skip the module if `name` is a GUI package; otherwise defer to the next finder."""
         if name not in _GUI_PACKAGES:
             return
         if not self.can_skip:
@@ -91,7 +91,7 @@ class SkipQt:
 
 
 needs_qt: Final = pytest.mark.usefixtures("qt_libraries")
-"""Marker for tests that load Qt only in a subprocess."""
+"""Marker for tests that load Qt only while they run, for example in a subprocess."""
 
 
 def skipped_line(reasons: Iterable[str]) -> str:
