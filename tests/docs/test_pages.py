@@ -3,6 +3,7 @@
 import re
 import subprocess
 import sys
+from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -11,6 +12,7 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.failures import explain
 from tests.docs.pages import DOCS, PAGES
 from tests.docs.troubleshooting import GROUPS
+from tests.support.programs import skip_unless_ci
 
 pytestmark = pytest.mark.slow
 
@@ -18,6 +20,8 @@ MAX_PICTURE_BYTES = 2_500_000
 
 
 def test_pages_build_cleanly_and_are_self_contained(tmp_path: Path) -> None:
+    if find_spec("sphinx") is None:
+        skip_unless_ci("Sphinx is missing; `make check` installs it")
     command = [sys.executable, "-m", "sphinx", "-b", "html", "-W", "--keep-going", "-q", "-d", f"{tmp_path}/trees"]
     process = subprocess.run([*command, str(DOCS), str(tmp_path / "html")], capture_output=True, text=True)
     assert process.returncode == 0
