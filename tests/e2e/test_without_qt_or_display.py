@@ -295,5 +295,7 @@ def test_failed_tour_ends_with_the_reason_for_no_window(
 
     assert code == 1
     assert "Cannot write to build/demo" in err
-    assert reason in out.splitlines()[-1]
+    introduction, *_, last_line = out.splitlines()
+    assert "scripted tour" in introduction
+    assert reason in last_line
     assert out.count(reason) == 1
