@@ -17,8 +17,8 @@ from helios_protocol.topics import Topic
 
 _RANGE_S: Final = 120
 """Time range of the graphs. At the default of five minutes, the failover would be a sliver."""
-_SCREENSHOT_DELAY_S: Final = 7.0
-"""Time for the new leader's second status, without which there is no commit rate."""
+_SCREENSHOT_DELAY_S: Final = 3.0
+"""Time for the new leader's latency lines to begin."""
 
 
 class WindowTour(Tour):
