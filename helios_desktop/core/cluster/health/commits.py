@@ -21,6 +21,7 @@ PAUSE_NS: Final = 9 * NS // 2
 A busy cluster shows new commits in every status, which a gateway sends every 5 s. The value is just under 5 s because a
 status can arrive early.
 """
+_STEADY_STEPS: Final = 6  # half a minute of a gateway's statuses, and fewer than the write history keeps
 
 
 def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
@@ -36,10 +37,36 @@ def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
     """
     steps = _steps(evidence, advances)[-3:]
     gap_ns = evidence.scale_duration(BUSY_GAP_NS)
-    late_ns = max(gap_ns, BUSY_GAP_NS * evidence.capabilities.status_period_ns // NS)
-    if len(steps) < 3 or any(took_ns > late_ns for took_ns, _writes in steps):
+    if len(steps) < 3 or any(took_ns > _late_ns(evidence) for took_ns, _writes in steps):
         return False
     return sum(took_ns - gap_ns * writes for took_ns, writes in steps) <= 0
+
+
+def is_advancing(evidence: Evidence) -> bool:
+    """Return whether every recent status has shown new commits, up to now.
+
+    Occasional writes do not qualify, so the result does not change with each of them.
+    """
+    history = evidence.state.writes
+    advances = [advance for advance in history.advances if advance.at_ns > history.since_ns]
+    if not advances or evidence.now_ns - advances[-1].at_ns > _late_ns(evidence):
+        return False
+
+    first_status = WriteProgress(0, history.since_ns, history.since_ns)
+    steps = _steps(evidence, [first_status, *advances])[-_STEADY_STEPS:]
+    return all(took_ns <= _late_ns(evidence) for took_ns, _writes in steps)
+
+
+def usual_commits(evidence: Evidence, advances: Sequence[WriteProgress], duration_ns: int) -> int:
+    """Return the number of commits in `duration_ns` at the average rate of `advances`, or 0 if there is no rate."""
+    steps = _steps(evidence, advances)
+    total_ns = sum(took_ns for took_ns, _writes in steps)
+    return sum(writes for _took_ns, writes in steps) * duration_ns // total_ns if total_ns else 0
+
+
+def _late_ns(evidence: Evidence) -> int:
+    """Return the longest interval between advances in which no status can have lacked new commits."""
+    return max(evidence.scale_duration(BUSY_GAP_NS), BUSY_GAP_NS * evidence.capabilities.status_period_ns // NS)
 
 
 def was_busy_at(evidence: Evidence, at_ns: EpochNs) -> bool:

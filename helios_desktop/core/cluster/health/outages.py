@@ -14,7 +14,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health.commits import BUSY_GAP_NS, MAX_GAP_NS, is_busy, was_busy_at
+from helios_desktop.core.cluster.health.commits import BUSY_GAP_NS, MAX_GAP_NS, is_busy, usual_commits, was_busy_at
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import (
     ELECTION_NS,
@@ -34,7 +34,7 @@ from helios_desktop.core.cluster.health.write_history import has_missed_writes
 from helios_desktop.core.cluster.health.writes import WriteVerdict
 from helios_desktop.core.cluster.state import MAX_SPANS, WriteProgress
 from helios_desktop.core.model.health import Writes
-from helios_desktop.core.model.incident import Certainty, Outage
+from helios_desktop.core.model.incident import Certainty, CommitRise, Outage
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.sorting import sorted_names
@@ -251,7 +251,32 @@ def _with_retroactive_changes(facts: _OutageFacts) -> tuple[Outage, ...]:
     if _is_open(outages) and _has_ended_unseen(outages[-1], facts):
         is_end_missed = facts.no_data_until_ns - outages[-1].lasted_until_ns > _MAX_UNSEEN_NS
         outages = (*outages[:-1], replace(outages[-1], ended_ns=facts.no_data_until_ns, is_end_missed=is_end_missed))
+    if outages and (rise := _commit_rise(outages[-1], facts)):
+        outages = (*outages[:-1], replace(outages[-1], rise=rise))
     return outages if _is_open(outages) else with_restart_outages(facts.evidence, outages)
+
+
+def _commit_rise(outage: Outage, facts: _OutageFacts) -> CommitRise | None:
+    """Return how far the commit index rose across a long outage of the observed members that has just ended.
+
+    The rise hints at whether the other members kept writing. It proves nothing, because the clients may all have been
+    using the isolated member.
+    """
+    is_local = outage.certainty is Certainty.LOCAL and outage.is_harmful
+    if outage.ended_ns is None or outage.rise or not (is_local and outage.was_busy_before):
+        return None
+
+    statuses = filter(None, map(facts.evidence.status, facts.evidence.valid_observers))
+    if any(status.revision is not None for status in statuses):
+        return None  # the advances count revisions
+
+    earlier = [advance for advance in facts.advances if advance.at_ns <= outage.began_ns.latest]
+    later = next((advance for advance in facts.advances if advance.at_ns > outage.lasted_until_ns), None)
+    if not earlier or later is None or later.at_ns > outage.ended_ns + 2 * facts.period_ns:
+        return None
+
+    usual = usual_commits(facts.evidence, earlier, later.at_ns - earlier[-1].at_ns)
+    return CommitRise(later.progress - earlier[-1].progress, usual) if usual else None
 
 
 def _has_ended_unseen(outage: Outage, facts: _OutageFacts) -> bool:

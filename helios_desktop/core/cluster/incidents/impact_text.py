@@ -121,7 +121,8 @@ def _outage_note(outage: Outage, incident: Incident) -> str:
     if outage.is_probable:
         return "Nothing was committed while a quorum was not responding."
     if not outage.is_proved:
-        return "It is unknown whether the others could write."
+        caveat = "It is unknown whether the others could write."
+        return caveat if outage.rise is None else f"{outage.rise.sentence} {caveat}"
     if outage.ended_ns is None:
         return ""
     if incident.outage_count > 1:

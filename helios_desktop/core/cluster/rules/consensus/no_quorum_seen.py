@@ -61,7 +61,7 @@ RULE = Rule(
     label="No leader",
     active="{watched} {has} {detail}",
     resolved="{watched} had {detail}",
-    why="members cannot commit writes while a majority is down or cut off from them",
+    why="the reports do not show why: a failover, a partition and a lost quorum can look the same",
     has_end=False,
     advice=(
         Step("Check from another machine whether the other members are running.", "They may still have a leader."),
