@@ -224,6 +224,10 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
     label: str = ""
 
 
+AVAILABLE: Final = "Available"
+"""The headline while `ClusterHealth.is_available`."""
+
+
 class ClusterHealth(Struct, frozen=True, gc=False):
     """Current health of the cluster. Times are in nanoseconds since the epoch.
 
@@ -247,6 +251,7 @@ class ClusterHealth(Struct, frozen=True, gc=False):
             metrics, or "". It may include advice.
         is_partial: Whether only part of the cluster is visible and that part is healthy. The level is then UNKNOWN, and
             the headline describes what is known.
+        is_available: Whether a partly monitored cluster is committing steadily, which proves that it has a quorum.
     """
 
     level: Health = Health.UNKNOWN
@@ -266,6 +271,7 @@ class ClusterHealth(Struct, frozen=True, gc=False):
     reasons: tuple[Reason, ...] = ()
     blind_spot: str = ""
     is_partial: bool = False
+    is_available: bool = False
     was_healthy_ns: RangeNs | None = None
     """Start and end of the healthy period that ended when `level` became UNKNOWN.
 

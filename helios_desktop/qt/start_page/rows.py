@@ -14,7 +14,7 @@ from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.journal.paths import SUFFIX
-from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.health import AVAILABLE, Health
 from helios_desktop.core.monitor.journal_kind import JournalKind, read_kind
 from helios_desktop.core.monitor.journal_lookup import list_journals
 from helios_desktop.core.recordings.seek import state_at
@@ -254,7 +254,11 @@ class SavedClusterRow(RowButton):
             self._history_lines = "Not opened yet", "Nothing recorded"
         else:
             self._symbol = _SYMBOLS.get(last_state.level, "warning")
-            headline = "Was healthy" if last_state.level is Health.HEALTHY else last_state.headline
+            headline = last_state.headline
+            if last_state.level is Health.HEALTHY:
+                headline = "Was healthy"
+            elif headline == AVAILABLE:
+                headline = "Was available"
             age = f"{age_text(now_ns - last_state.seen_ns)} ago"
             self._state_lines = headline, f"simulated, {age}" if last_state.is_simulated else age
             length = age_text(last_state.seen_ns - last_state.first_ns)

@@ -19,6 +19,9 @@ SHAPES: Final = {
     "star_outline": f'<path d="{_STAR}" fill="none" stroke="currentColor" stroke-width="1.2"/>',
     "dot": '<circle cx="8" cy="8" r="4" fill="currentColor"/>',
     "disc": '<circle cx="8" cy="8" r="7" fill="currentColor"/>',
+    "ring": '<circle cx="8" cy="8" r="6.5" fill="none" stroke="currentColor" stroke-width="1.4"/>',
+    "check_ring": '<g fill="none" stroke="currentColor" stroke-width="1.4"><circle cx="8" cy="8" r="6.5"/>'
+    '<path d="M4.9 8.3 7.1 10.4 11.1 5.8"/></g>',
     "dot_outline": '<circle cx="8" cy="8" r="3.4" fill="none" stroke="currentColor" stroke-width="1.2"/>',
     "half": '<circle cx="8" cy="8" r="3.6" fill="none" stroke="currentColor" stroke-width="1.2"/>'
     '<path d="M8 4A4 4 0 0 0 8 12Z" fill="currentColor"/>',

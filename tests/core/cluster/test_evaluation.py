@@ -47,7 +47,7 @@ def test_joining_member_does_not_make_the_health_unknown() -> None:
     driver.frame("node1", "latency", latency(peer("node2") | contact, peer("node3") | contact))
     driver.wait(2)
     health = evaluated_state(driver).health
-    assert health.text == "node1 is leader in term 1. The state of node4 is unknown. Writes work."
+    assert health.text == "Available. node1 is leader, term 1. Writes work. Monitoring 3 of 4 nodes."
     assert health.level is Health.UNKNOWN
 
 

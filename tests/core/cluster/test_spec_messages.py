@@ -1,6 +1,7 @@
 """Tests for a single gateway that sends only the documented messages, some of them only once."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from itertools import groupby
 from typing import Any
 
 import pytest
@@ -9,38 +10,93 @@ from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.history.series import Stat
 from helios_desktop.core.graphs.samples import value_at
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.monitor.polling import messages_to_poll
+from helios_desktop.core.text.formatting import plain_numbers
 from helios_desktop.core.timeline.change_text import describe_change
+from helios_desktop.core.timeline.historical_health import historical_health
 from tests.support.reducer_driver import NS, ReducerDriver, types
 from tests.support.spec_messages import GATEWAY, SpecDriver, reconnect, restart
 from tests.support.spec_server import EXAMPLES
 
 
 @pytest.mark.parametrize(
-    ("fields", "headline", "detail"),
+    ("fields", "leader"),
     [
-        ({}, "node1 is leader in term 5", "The state of node2 and node3 is unknown. Writes work."),
-        (
-            {"state": "Follower", "leader": "node2"},
-            "node2 is leader in term 5",
-            "node1 follows it. The state of node3 is unknown. Writes work.",
-        ),
-        (
-            {"state": "Follower", "leader": None},
-            "node1 is follower in term 5",
-            "The reports do not name the leader. Writes work.",
-        ),
+        ({}, "node1 is leader, term 5"),
+        ({"state": "Follower", "leader": "node2"}, "node2 is leader, term 5"),
+        ({"state": "Follower", "leader": None}, "There is a leader"),
     ],
 )
-def test_headline_begins_with_what_is_known(fields: dict[str, Any], headline: str, detail: str) -> None:
+def test_advancing_commit_index_is_available(fields: dict[str, Any], leader: str) -> None:
     driver = SpecDriver(**fields)
     driver.frame(GATEWAY, "status", driver.data | {"commit_index": 2000, "last_applied": 2000})
     driver.tick()
     health = driver.state.health
     assert health.level == Health.UNKNOWN
-    assert health.headline == headline
-    assert health.detail == detail
+    assert health.headline == "Available"
+    assert health.detail == f"{leader}. Writes work. Monitoring 1 of 3 nodes."
     assert headline_since_ns(driver.state, health) is None
+
+
+def headlines_while_writing(driver: SpecDriver, commits: Iterable[int]) -> list[str]:
+    """Send a status with each number of new commits, and return the headline of every second."""
+    headlines = []
+    for count in commits:
+        index = driver.data["commit_index"] + count
+        driver.data |= {"commit_index": index, "last_applied": index}
+        driver.frame(GATEWAY, "status", driver.data)
+        for _second in range(5):
+            driver.wait(1)
+            headlines.append(driver.state.health.headline)
+    return headlines
+
+
+def test_available_ends_with_the_commits_and_returns_with_them() -> None:
+    driver = SpecDriver()
+
+    busy = headlines_while_writing(driver, [50] * 10)
+    idle = headlines_while_writing(driver, [0] * 10)
+    idle_detail = driver.state.health.detail
+    resumed = headlines_while_writing(driver, [50] * 10)
+
+    assert set(busy) == {"Available"}
+    assert set(idle[4:]) == {"node1 is leader, term 5"}
+    assert plain_numbers(idle_detail) == "No writes for 55 s. Monitoring 1 of 3 nodes."
+    assert [headline for headline, _run in groupby(resumed)] == ["node1 is leader, term 5", "Available"]
+
+
+@pytest.mark.parametrize("pattern", [[0, 1], [0, 0, 0, 40], [0, 1, 1, 1], [0] * 11 + [1]], ids=str)
+def test_occasional_writes_keep_the_neutral_headline(pattern: list[int]) -> None:
+    driver = SpecDriver()
+    headlines_while_writing(driver, pattern)
+
+    assert set(headlines_while_writing(driver, pattern * 4)) == {"node1 is leader, term 5"}
+
+
+def test_two_of_three_gateways_are_available_until_one_is_lost() -> None:
+    driver = SpecDriver()
+    follower = {"node_id": "node2", "state": "Follower", "peers": ["node1", "node3"]}
+    driver.live("second")
+    for _period in range(3):
+        driver.frame("second", "status", driver.data | follower)
+        driver.run(5)
+    assert driver.state.health.text == "Available. node1 is leader, term 5. Writes work. Monitoring 2 of 3 nodes."
+
+    driver.phase("second", Phase.BACKOFF, Cause.REFUSED)
+    driver.run(20)
+
+    assert driver.state.health.headline == "node2 is not responding"
+    assert not driver.state.health.is_available
+
+
+def test_past_moment_names_its_leader() -> None:
+    driver = SpecDriver()
+
+    health = historical_health(driver.state, driver.now_ns, [], driver.state).health
+
+    assert health.text == "node1 was leader, term 5. Writes worked."
+    assert not health.is_available
 
 
 def test_error_is_an_event_and_changes_nothing() -> None:
@@ -223,7 +279,7 @@ def test_node_without_peer_list_is_shown_but_not_healthy() -> None:
         driver.frame(GATEWAY, "status", {key: value for key, value in EXAMPLES["status"].items() if key != "peers"})
         driver.wait(5)
     assert driver.state.health.level == Health.UNKNOWN
-    assert driver.state.health.headline == "node1 is leader in term 5"
+    assert driver.state.health.headline == "node1 is leader, term 5"
 
 
 @pytest.mark.parametrize(

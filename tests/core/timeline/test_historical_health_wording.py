@@ -58,7 +58,7 @@ def health_from_rows(
         (spike(*AROUND), Health.UNKNOWN, "Latency was high", f"latency_rise. {CALM}"),
         (period("no_data", *AROUND), Health.UNKNOWN, "Nothing was reported", f"no_data. {UNSEEN}"),
         (period("connection_lost", *AROUND), Health.HEALTHY, HEALTHY, f"connection_lost. {CALM}"),
-        (outage(NOW + 2, NOW + 9), Health.UNKNOWN, UNKNOWN, f"{LED} Writes may have paused."),
+        (outage(NOW + 2, NOW + 9), Health.UNKNOWN, "node1 was leader, term 1", "Writes may have paused."),
         (outage(NOW + 3, NOW + 9), Health.HEALTHY, HEALTHY, CALM),
         (outage(NOW - 9, NOW - 1, is_leaderless=True), Health.UNKNOWN, UNKNOWN, "Writes may have paused."),
         (outage(NOW - 9, NOW - 2), Health.HEALTHY, HEALTHY, CALM),
@@ -122,7 +122,7 @@ def test_cards_of_a_partition_and_of_a_probable_stop() -> None:
 
 def test_loss_without_row_is_neither_fault_nor_healthy() -> None:
     health = health_from_rows(driver=cluster(silent=("node3",))).health
-    assert health.headline == "No fault was seen"
+    assert health.headline == "node1 was leader, term 1"
     assert health.is_partial is True
     assert health.members["node3"].is_lost is False
 
@@ -217,8 +217,8 @@ def test_members_unknown_long_after_last_status() -> None:
 @pytest.mark.parametrize(
     ("writes", "headline", "detail"),
     [
-        (Writes.WORKING, "No fault was seen", CALM),
-        (Writes.UNKNOWN, UNKNOWN, f"{LED} {UNSEEN}"),
+        (Writes.WORKING, "node1 was leader, term 1", CALM.removeprefix(f"{LED} ")),
+        (Writes.UNKNOWN, "node1 was leader, term 1", UNSEEN),
     ],
 )
 def test_unknown_health_does_not_become_healthy_afterwards(writes: Writes, headline: str, detail: str) -> None:

@@ -73,7 +73,7 @@ async def test_join_and_restart_never_show_unknown(header: Header, view: ViewCon
             header.refresh()
             headlines.append(header.headline.text)
 
-    assert set(headlines) - {f"{cluster.leader} is leader in term 1"} == {"Healthy", f"{follower} is down"}
+    assert set(headlines) - {f"{cluster.leader} is leader, term 1"} == {"Healthy", f"{follower} is down"}
 
 
 def test_healthy_headline(header: Header, view: ViewContext, live: FakeCluster) -> None:
@@ -347,3 +347,27 @@ def test_lost_member_offers_why_not_reconnect(header: Header, view: ViewContext,
 
     assert header.why.isVisible()
     assert not header.reconnect.isVisible()
+
+
+def test_one_gateway_becomes_available_in_place(header: Header, view: ViewContext) -> None:
+    fake = FakeCluster()
+    fake.phase("node1", Phase.LIVE)
+    fake.status("node1")
+    show(view, fake.monitor)
+    symbol = header.heading.findChild(Symbol)
+    assert symbol is not None
+    QApplication.processEvents()
+    ring = symbol.pixmap().toImage()
+    title_x = header.heading.title.x()
+    assert header.headline.text == "node1 is leader, term 4"
+    assert not header.why.isVisible()
+
+    advance(fake, 5, "node2", "node3")
+    fake.tick()
+    header.refresh()
+    QApplication.processEvents()
+
+    assert header.headline.text == "Available"
+    assert symbol.pixmap().toImage() != ring
+    assert header.heading.title.x() == title_x
+    assert not header.why.isVisible()

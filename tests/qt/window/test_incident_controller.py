@@ -433,3 +433,18 @@ async def test_latency_spike_has_labelled_band_but_no_bar(window: MainWindow, li
     assert picture.pixel(inside) != picture.pixel(outside)
     assert "rose to 90" in hover_tooltip(charts, inside)
     assert hover_tooltip(charts, pixel_at_time(charts, live.now_s - 7, 8)).startswith("node1: leader")
+
+
+async def test_why_with_one_gateway_finds_no_problem(window: MainWindow) -> None:
+    fake = FakeCluster()
+    fake.phase("node1", Phase.LIVE)
+    fake.status("node1")
+    show(window.view, fake.monitor)
+
+    choose_action(window.commands["verdict.why"])
+    await wait_for_timeline(window)
+
+    text = window.panels.why.text.plain_text
+    assert window.panels.side.title.text() == "No problem found"
+    assert "What to do" not in text
+    assert text.count("node3") == 1
