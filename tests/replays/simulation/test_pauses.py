@@ -36,6 +36,9 @@ REGRESSIONS: Final = {
     "leader has not noticed its isolation": PausePlan(
         419, "isolate leader", dialect="go", watched=0, period_s=1.0, write_s=0.05, lead_s=14.95
     ),
+    "restart is dated from an old uptime": PausePlan(
+        1304, "stop majority", period_s=1.0, write_s=0.5, lead_s=18.83, length_s=24.07, extra_s=0.56
+    ),
     "old commits in a short-lived term": PausePlan(
         601, "isolate leader", nodes=5, dialect="ours", write_s=0.5, lead_s=9.458, length_s=13.625
     ),

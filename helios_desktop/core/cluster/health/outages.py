@@ -493,8 +493,11 @@ def _is_backlog_stuck(outage: Outage, facts: _OutageFacts) -> bool:
 
 
 def _first_write_after(outage: Outage, facts: _OutageFacts) -> WriteProgress | None:
-    # A write in the poll that still showed the outage does not count: a full database accepts deletions.
-    after_ns = max(outage.lasted_until_ns + facts.period_ns // 4, outage.began_ns.latest)
+    # A write in the poll that still showed the outage does not count: a full database accepts deletions. No poll
+    # showed an election that was noticed only by its winner.
+    is_election = outage.is_leaderless and not outage.shortest_ns and facts.leadership.leader is not None
+    poll_ns = 0 if is_election else facts.period_ns // 4
+    after_ns = max(outage.lasted_until_ns + poll_ns, outage.began_ns.latest)
     for advance in facts.advances:
         # A member's first status in an outage can show commits from before it, under any term that it has voted in.
         may_be_older = advance.after_ns < outage.began_ns.latest and not _is_still_led(advance.term, facts)

@@ -156,7 +156,9 @@ def _confirm_outage(outage: Outage, downtime: _Downtime, evidence: Evidence) -> 
     - It is unconfirmed and outlasted the downtime by more than `STARTUP_NS`, so the restarts do not explain it.
     """
     earliest_ns, since_ns = outage.began_ns
-    was_down_earlier = downtime.since_ns < since_ns
+    # The downtime's start is an estimate, so it cannot overrule a write that was observed later.
+    has_written = outage.was_busy_before and downtime.since_ns < earliest_ns
+    was_down_earlier = downtime.since_ns < since_ns and not has_written
     is_known_already = outage.is_proved and outage.shortest_ns and not was_down_earlier
     outlasts_proof = not outage.is_proved and outage.lasted_until_ns > downtime.until_ns + STARTUP_NS
     if is_known_already or outlasts_proof:
