@@ -29,7 +29,9 @@ class ShortNames:
         self.domain = _shared_domain(names)
         self._suffix = f".{self.domain}" if self.domain else ""
         short = [self.of(name) for name in names]
+        self._short = short
         self._prefix = common_prefix(short) if len(short) > 1 else ""
+        self._reversed_ending = common_prefix([name[::-1] for name in short]) if len(short) > 1 else ""
         self._in_text = re.compile(rf"(?<=[\w-]){re.escape(self._suffix)}(?![\w-]|\.\w)")
 
     @property
@@ -52,7 +54,7 @@ class ShortNames:
         """Return the name without the common domain, truncated with "…" if it is still too long.
 
         The prefix that all members share is truncated first, so that the distinguishing part stays visible, as in
-        `…12-214`. If that is not enough, the end of the name is truncated too.
+        `…12-214`. The ending that they share is next, and then the middle of the rest, as in `…a-met…er-01`.
 
         Args:
             name: The member's full name.
@@ -68,11 +70,25 @@ class ShortNames:
             if fits(cut := f"…{short[start:]}"):
                 return cut
 
-        rest = f"…{short[prefix_length:]}" if prefix_length > 1 else short
-        for end in range(len(rest) - 2, 2, -1):
-            if fits(cut := f"{rest[:end]}…"):
+        # An ellipsis in place of a single character saves nothing.
+        start = prefix_length if prefix_length > 1 else 0
+        before = "…" if start else ""
+        ending_length = len(common_prefix([self._reversed_ending, short[start + 1 :][::-1]]))
+        for length in range(2, ending_length + 1):
+            if fits(cut := f"{before}{short[start:-length]}…"):
                 return cut
-        return rest[:3]
+
+        end_length = ending_length if ending_length > 1 else 0
+        after = "…" if end_length else ""
+        rest = short[start : len(short) - end_length]
+        others = [other[start : len(other) - end_length] for other in self._short if other != short]
+        best = rest if len(rest) <= 3 else _without_middle(rest, 2, others)
+        for length in range(2, len(rest) - 1):
+            cut = before + _without_middle(rest, length, others) + after
+            if not fits(cut):
+                break
+            best = cut
+        return best
 
 
 def short_names(names: Iterable[str]) -> ShortNames:
@@ -81,6 +97,18 @@ def short_names(names: Iterable[str]) -> ShortNames:
 
 
 _cached: Final = lru_cache(maxsize=64)(ShortNames)
+
+
+def _without_middle(name: str, length: int, others: Sequence[str]) -> str:
+    """Keep `length` characters from the ends of `name`, split as evenly as possible while no other name matches."""
+
+    def rank(ends: tuple[str, str]) -> tuple[int, int]:
+        head, tail = ends
+        matches = sum(other.startswith(head) and other.endswith(tail) for other in others)
+        return matches, abs(len(head) - len(tail))
+
+    splits = ((name[:count], name[len(name) - length + count :]) for count in range(length + 1))
+    return "…".join(min(splits, key=rank))
 
 
 def _shared_domain(names: frozenset[str]) -> str:

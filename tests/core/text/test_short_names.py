@@ -38,3 +38,24 @@ def test_sentence_keeps_its_punctuation_and_other_domains() -> None:
 def test_common_prefix_is_cut_before_the_difference(width: int, expected: str) -> None:
     names = ["production-etcd-a-primary", "production-etcd-b-primary"]
     assert short_names(names).fit(names[0], lambda text: len(text) <= width) == expected
+
+
+@pytest.mark.parametrize("width", [8, 12, 20])
+@pytest.mark.parametrize(
+    "names",
+    [
+        [f"orders-eu-west-{zone}-metadata-raft-server-0{number}" for zone in ("1a", "1b") for number in (1, 2)],
+        [
+            "3f2a9c1e-7b4d-4e8a-9c55-0d1f6a2b8e47",
+            "3f2a9c1e-7b4d-4e8a-9c55-0d1f6a2b8e48",
+            "c81d4e2e-bcf2-11e6-869b-7df9",
+        ],
+        [f"{site}-metadata-raft-server-{number}-production" for site in ("east", "north") for number in (1, 2)],
+        ["db-01-metadata-raft-server", "db-02-metadata-raft-server", "witness-of-the-other-site"],
+    ],
+)
+def test_truncated_names_stay_distinct(names: list[str], width: int) -> None:
+    labels = {short_names(names).fit(name, lambda text: len(text) <= width) for name in names}
+
+    assert len(labels) == len(names)
+    assert max(map(len, labels)) <= width

@@ -94,3 +94,18 @@ def test_event_at_prefers_severe_then_earliest(live: FakeCluster) -> None:
     event_numbers = [event_at(log, live.now_ns, node) for node in (None, "node1", "node3", "other")]
 
     assert [number and log[number].node for number in event_numbers] == ["node2", "node1", "node3", None]
+
+
+def test_leader_lane_truncates_long_name() -> None:
+    name = "3f2a9c1e-7b4d-4e8a-9c55-0d1f6a2b8e47"
+    state = ClusterState(leaderships=(LeadershipSpan(name, 1, 0),))
+    lanes = Lanes()
+    lanes.update([GraphPeriod(0, 150 * NS, state, SeriesStore())], (), TimeScale(0, 150 * NS, 150))
+    lanes.arrange([])
+    del lanes.shown[1:]  # `painted` expects a single row of text
+
+    _image, texts = painted(lambda painter: lanes.paint(painter, STYLE, GUTTER))
+
+    label = texts[1].content
+    assert label.startswith("★ 3f2a")
+    assert label.endswith("8e47")
