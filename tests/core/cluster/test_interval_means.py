@@ -9,6 +9,7 @@ import pytest
 
 from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.history.series import SeriesKey
+from helios_desktop.core.cluster.ingest.interval_means import mean_text
 from helios_desktop.core.graphs.definitions import range_graphs
 from tests.support.spec_messages import GATEWAY, SpecDriver, reconnect, restart
 from tests.support.spec_server import EXAMPLES
@@ -113,3 +114,16 @@ def test_detection_continues_after_checkpoint() -> None:
     driver.state = restore(store(driver.state))
     means = send(driver, messages[10:]).latency(RPC, "interval mean").values
     assert means.tolist() == send(SpecDriver(), messages).latency(RPC, "interval mean").values.tolist()
+
+
+def test_spike_before_detection_is_drawn_whole() -> None:
+    messages = [message(100, 2.125), message(200, 51.125), message(300, 54.125), message(400, 41.125)]
+
+    driver = send(SpecDriver(), messages[:3])
+    assert driver.series.get(MEAN) is None
+    assert mean_text(driver.state.observers[GATEWAY], RPC).endswith("60.1\xa0ms")
+
+    send(driver, [messages[3], messages[3], message(500, 33.325)])
+    means = driver.latency(RPC, "interval mean")
+    assert means.values.tolist() == pytest.approx([100.125, 60.125, 2.125, 2.125])
+    assert all(at_s > means.times_s[2] for at_s in means.breaks_s)

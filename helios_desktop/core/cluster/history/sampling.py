@@ -16,6 +16,7 @@ from helios_desktop.core.cluster.history.series import (
 )
 from helios_desktop.core.cluster.history.series_store import SeriesStore, origin_of
 from helios_desktop.core.cluster.ingest.counter_samples import is_rate_interval
+from helios_desktop.core.cluster.ingest.interval_means import is_cumulative
 from helios_desktop.core.cluster.ingest.staleness import current_latency, last_off_ns, stats_by_rpc
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
@@ -191,12 +192,17 @@ def _add_ranges(store: SeriesStore, state: ClusterState, old_observer: ObserverS
         add(SeriesKey("rpc_range", rpc, "avg"), stats.avg_value_ms)
         add(SeriesKey("rpc_range", rpc, "min"), stats.min_value_ms)
         add(SeriesKey("rpc_range", rpc, "max"), stats.max_value_ms)
-        mean_ms = observer.interval_means.get(rpc, IntervalMean()).mean_ms
-        if mean_ms is not None:
+
+        mean = observer.interval_means.get(rpc, IntervalMean())
+        mean_key = SeriesKey("rpc_range", rpc, "interval mean")
+        if is_cumulative(mean):
+            # Without the means that were held back, a spike just after connecting would lack its start.
+            for at_ns, mean_ms in mean.early:
+                store.append(mean_key, mean_ms, state, observer, at_ns, valid_s=valid_for_s(state.now_ns - at_ns))
+        if mean.mean_ms is not None:
             # Measure the interval between RPCs, so that the line stays continuous even if most messages report none.
             called_ns = old_observer.interval_means.get(rpc, IntervalMean()).called_ns or state.now_ns
-            valid_s = valid_for_s(state.now_ns - called_ns)
-            add(SeriesKey("rpc_range", rpc, "interval mean"), mean_ms, valid_s)
+            add(mean_key, mean.mean_ms, valid_for_s(state.now_ns - called_ns))
 
 
 def _add_lags(store: SeriesStore, before: ClusterState, after: ClusterState) -> None:
