@@ -335,11 +335,16 @@ class Navigator(QObject):
     def open_row(self, row: Row, series: SeriesKey | None = None) -> None:
         """Open a row's details and select the midpoint of its time span. For an ongoing row, show live data.
 
+        For a latency spike, select its peak, so that the legend agrees with the row and its message.
+
         Args:
             row: A timeline row, or a placeholder row for a graph sample.
             series: The sample's series, if applicable.
         """
-        at_ns = None if row.is_lasting else (row.at_ns + row.until_ns) // 2
+        at_ns = row.peak_ns
+        if at_ns is None and not row.is_lasting:
+            at_ns = (row.at_ns + row.until_ns) // 2
+
         if row.incident is not None:
             self.open_incident(row.incident, at_ns, row)
         else:

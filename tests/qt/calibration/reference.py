@@ -109,7 +109,7 @@ def quiet_rate(log: Log, node: str, name: str) -> list[Value]:
 def mean_latency(log: Log) -> list[Value]:
     """Return the mean latency of the calls between consecutive messages.
 
-    A node's first two message pairs only serve to confirm its totals.
+    A node has no means until three message pairs have confirmed its totals.
     """
     means = []
     for node in {entry.node for entry in log}:
@@ -117,7 +117,9 @@ def mean_latency(log: Log) -> list[Value]:
             (entry, entry.data["aggregated"]["append_entries"]) for entry in log if entry[1:3] == (node, "latency")
         ]
         with_calls = [(entry, old, new) for (_, old), (entry, new) in pairwise(entries) if new["count"] > old["count"]]
-        for (before, *_), (entry, old, new) in pairwise(with_calls[1:]):
+        if len(with_calls) < 3:
+            continue
+        for (before, *_), (entry, old, new) in pairwise([with_calls[0], *with_calls]):
             total_ms = new["count"] * new["avg_value_ms"] - old["count"] * old["avg_value_ms"]
             until_s = min(_end_s(log, entry, "closed"), _overdue_s(before.at_s, entry.at_s))
             means.append(Value(entry.at_s, total_ms / (new["count"] - old["count"]), until_s))

@@ -61,11 +61,11 @@ def test_hiding_or_switching_cluster_resets_cursor(panel: GraphsPanel, live: Fak
     panel.hide()
     run(live, 10)
     panel.refresh()
-    assert visible_seconds(panel) == [-60, 0]
+    assert visible_seconds(panel) == [-30, 0]
     assert panel.pointed_ns is None
 
     panel.show()
-    assert visible_seconds(panel) == [-50, 10]
+    assert visible_seconds(panel) == [-20, 10]
 
     # Switching clusters clears the cursor and the selected range.
     panel.point(at(-5))
@@ -74,7 +74,7 @@ def test_hiding_or_switching_cluster_resets_cursor(panel: GraphsPanel, live: Fak
 
     panel.range.select(START_S - 9, START_S)
     show(panel.view, live.monitor)
-    assert visible_seconds(panel) == [-50, 10], "a newly shown cluster starts at the current time"
+    assert visible_seconds(panel) == [-20, 10], "a newly shown cluster starts at the current time"
 
 
 def test_accessible_text_ignores_live_updates(panel: GraphsPanel, live: FakeCluster) -> None:

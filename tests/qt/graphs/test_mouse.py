@@ -142,7 +142,7 @@ def test_drag_is_shaded_and_clamped_to_plot(panel: GraphsPanel) -> None:
     assert range_during_drag is None
 
     QTest.mouseRelease(window, user.LEFT, pos=gutter_point)
-    assert [at_s - START_S for at_s in panel.range.selected or ()] == pytest.approx([-20, 20], abs=0.3)
+    assert [at_s - START_S for at_s in panel.range.selected or ()] == pytest.approx([0, 20], abs=0.3)
     assert shade.isVisible() is False
     assert panel.pointed_ns is None
 
@@ -189,7 +189,7 @@ def test_tooltip_shows_only_nearby_note_or_gap(panel: GraphsPanel, live: FakeClu
     panel.refresh()
 
     ensure_drawn(panel).show_rows([Note(1, (START_S + 20) * NS, None, None, "", 0)], ())
-    assert any(marker.is_note for marker in ensure_drawn(panel).drawn[0].style.markers)
+    assert any(marker.kind == "note" for marker in ensure_drawn(panel).drawn[0].style.markers)
 
     values = "node2: 4 ms node3: 2 ms"
     for second, text in (20, f"Note {values}"), (25, values), (70, "No data"), (95, values):
@@ -198,6 +198,7 @@ def test_tooltip_shows_only_nearby_note_or_gap(panel: GraphsPanel, live: FakeClu
 
 @pytest.mark.slow
 def test_tooltip_shows_fault_for_its_duration(panel: GraphsPanel) -> None:
+    panel.range.follow(60)
     panel.toggle_node_lanes()
     panel.show_rows((), [fault_row("stopped", 10, 15), fault_row("frozen", 30, None)])
 

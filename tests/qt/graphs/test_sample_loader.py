@@ -127,3 +127,13 @@ async def test_replay_uses_memory_until_range_is_read(recorded: FakeCluster) -> 
 
     assert [period.state for period in reader.loader.request(reader.view, replay, scale)] == [replay.state]
     assert (await reader.loaded_bounds())[:3] == [0, 30, 90], "the second session is still being written"
+
+
+async def test_growing_margin_is_not_reloaded(recorded: FakeCluster) -> None:
+    """*All time* starts a few pixels before the journal, and that margin grows with the data."""
+    reader = Reader(recorded)
+    await reader.loaded_bounds()
+    assert reader.starts_reading(-1, 10)
+    await reader.loaded_bounds()
+
+    assert not any(reader.starts_reading(-margin_s, 10) for margin_s in (2, 20, 3_000))

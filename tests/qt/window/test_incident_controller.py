@@ -308,7 +308,7 @@ async def test_bar_band_and_marks_have_tooltips(window: MainWindow) -> None:
     show(window.view, cluster.fake.monitor)
     await wait_for_timeline(window)
     charts = ensure_drawn(window.panels.charts)
-    assert not charts.drawn[0].style.markers
+    assert [marker.kind for marker in charts.drawn[0].style.markers] == ["election"]
     choose_action(window.commands["verdict.why"])
     QApplication.sendPostedEvents()
     style = charts.drawn[0].style

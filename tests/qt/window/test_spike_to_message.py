@@ -117,7 +117,7 @@ async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_d
     spike = pixel_at_time(charts, SPIKE_S, round(ensure_drawn(charts).drawn[0].area.center().y()))
     user.point(charts, spike)
     user.click(charts, spike)
-    assert charts.pinned_ns == round(SPIKE_S * 4) * NS // 4
+    assert charts.pinned_ns == pytest.approx(SPIKE_S * NS, abs=1_000)
     assert "from node1" in labels(charts)
     assert legend(charts)[0][:2] == ["avg", "900 ms"]
     timeline.header.chips.choose(RowKind.PERIODIC)
@@ -213,3 +213,27 @@ async def test_key_that_a_message_repeats_is_highlighted_once(window: MainWindow
     blocks = map(text.document().findBlockByNumber, range(text.document().blockCount()))
     colour = window.view.theme.dialog_button
     assert [block.text() for block in blocks if block.blockFormat().background().color() == colour] == ['  "a": 3']
+
+
+@pytest.mark.parametrize("target", ["band", "row"])
+async def test_click_on_spike_opens_its_peak(window: MainWindow, live: FakeCluster, target: str) -> None:
+    for average_ms in (2, 3, 2, 3, 80, 300, 81, 82, 83, 84, 2, 3):
+        advance_cluster(live, 5)
+        stats = {"count": 9, "avg_value_ms": average_ms, "min_value_ms": 1, "max_value_ms": 4 * average_ms}
+        live.frame("node1", "latency", {"aggregated": {"append_entries": stats}})
+    show(window.view, live.monitor)
+    charts = window.panels.charts
+    timeline = window.panels.timeline
+    await until(lambda: any(line.row.spike for line in timeline.model.lines))
+
+    if target == "band":
+        user.click(charts, pixel_at_time(charts, START_S + 47, round(ensure_drawn(charts).drawn[0].area.center().y())))
+    else:
+        number = next(number for number, line in enumerate(timeline.model.lines) if line.row.spike)
+        user.click_row(timeline.rows, timeline.model.index(number, 0))
+
+    assert charts.pinned_ns == (START_S + 30) * NS
+    assert window.panels.side.is_open("inspector")
+    assert '"avg_value_ms": 300' in window.panels.inspector.text.plain_text
+    user.leave(charts)
+    assert legend(charts)[0][:2] == ["avg", "300 ms"]

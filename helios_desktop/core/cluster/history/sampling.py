@@ -197,8 +197,11 @@ def _add_ranges(store: SeriesStore, state: ClusterState, old_observer: ObserverS
         mean_key = SeriesKey("rpc_range", rpc, "interval mean")
         if is_cumulative(mean):
             # Without the means that were held back, a spike just after connecting would lack its start.
+            previous_ns = 0
             for at_ns, mean_ms in mean.early:
-                store.append(mean_key, mean_ms, state, observer, at_ns, valid_s=valid_for_s(state.now_ns - at_ns))
+                valid_s = valid_for_s(at_ns - (previous_ns or at_ns))
+                store.append(mean_key, mean_ms, state, observer, at_ns, valid_s=valid_s)
+                previous_ns = at_ns
         if mean.mean_ms is not None:
             # Measure the interval between RPCs, so that the line stays continuous even if most messages report none.
             called_ns = old_observer.interval_means.get(rpc, IntervalMean()).called_ns or state.now_ns
