@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Observation
-from helios_gateway.simulation.engine.faults import Fault, Freeze, Heal, Partition, Start, Stop, Thaw
+from helios_gateway.simulation.engine.faults import ClusterFault, Freeze, Heal, Partition, Start, Stop, Thaw
 from helios_gateway.simulation.engine.network import EventQueue
 from tests.replays.simulation.gateway import Gateway, simulated_s
 from tests.replays.simulation.run import Run, Scenario
@@ -99,7 +99,7 @@ class PauseRun(Run):
 
     def pause_of(self, outage: Outage) -> Pause:
         """Return the longest true pause that overlaps an outage."""
-        since_s = simulated_s(outage.began_ns.earliest)
+        since_s = simulated_s(outage.began_ns.earliest) + 2 * _STEP_S  # it may start where the last pause ended
         until_s = simulated_s(outage.ended_ns or self.monitor.now_ns)
         overlapping = (pause for pause in self.pauses if pause.since_s <= until_s and since_s <= pause.until_s)
         return max(overlapping, key=lambda pause: pause.length_s)
@@ -109,7 +109,7 @@ class PauseRun(Run):
 
     def _inject(self) -> None:
         leader = self._nodes[0]
-        steps: list[tuple[Fault, Fault]]
+        steps: list[tuple[ClusterFault, ClusterFault]]
         match self.plan.fault:
             case "stop leader":
                 steps = [(Stop(leader), Start(leader))]

@@ -39,6 +39,12 @@ REGRESSIONS: Final = {
     "restart is dated from an old uptime": PausePlan(
         1304, "stop majority", period_s=1.0, write_s=0.5, lead_s=18.83, length_s=24.07, extra_s=0.56
     ),
+    "new leader is deposed before it commits": PausePlan(
+        80, "stop majority", nodes=5, period_s=1.0, write_s=0.5, lead_s=22.0, length_s=8.0
+    ),
+    "isolated leader catches up": PausePlan(
+        4847, "isolate leader", dialect="ours", watched=0, period_s=1.0, write_s=0.05, lead_s=30.0, length_s=3.0
+    ),
     "old commits in a short-lived term": PausePlan(
         601, "isolate leader", nodes=5, dialect="ours", write_s=0.5, lead_s=9.458, length_s=13.625
     ),

@@ -229,7 +229,11 @@ def _end(outage: Outage, facts: _OutageFacts) -> Outage:
         return outage
     if (advance := _first_write_after(outage, facts)) is not None:
         return _end_with_write(outage, advance, facts)
-    if facts.verdict.writes is Writes.IDLE or (outage.is_leaderless and _has_leader_again(outage, facts)):
+
+    # A new leader can be deposed before it commits, so give the writes of a busy cluster time to show.
+    awaits_write = outage.was_busy_before and facts.now_ns - outage.lasted_until_ns <= 2 * facts.period_ns
+    is_idle = facts.verdict.writes is Writes.IDLE and not awaits_write
+    if is_idle or (outage.is_leaderless and _has_leader_again(outage, facts)):
         return replace(outage, ended_ns=facts.now_ns)
     return outage
 
@@ -559,16 +563,19 @@ def _is_cluster_wide_pause(advance: WriteProgress, facts: _OutageFacts) -> bool:
 
     - The voters that are neither reporting nor known to be lost are too few to form a quorum.
     - The commit index or revision did not jump, as it would when a minority catches up. An increase counts as a jump
-      if it exceeds the largest earlier increase by more than one.
+      if it exceeds by more than one what the highest earlier rate would have added since the previous status.
     """
     evidence = facts.evidence
     lost = {node for node, member in facts.state.health.members.items() if member.is_lost}
     if evidence.lacks_quorum_without(len(evidence.voters & (lost | evidence.valid_observers.keys()))):
         return True
 
-    progress = [other.progress for other in facts.advances[: facts.advances.index(advance) + 1]]
-    *usual_steps, last_step = (after - before for before, after in pairwise(progress))
-    return last_step <= max(usual_steps, default=0) + 1
+    earlier = facts.advances[: facts.advances.index(advance)]
+    if not earlier:
+        return False
+    steps = ((after.progress - before.progress, after.at_ns - before.at_ns) for before, after in pairwise(earlier))
+    highest_rate = max((writes / max(1, took_ns) for writes, took_ns in steps), default=0)
+    return advance.progress - earlier[-1].progress <= highest_rate * (advance.at_ns - advance.after_ns) + 1
 
 
 def _has_leader_again(outage: Outage, facts: _OutageFacts) -> bool:
