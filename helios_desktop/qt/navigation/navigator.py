@@ -341,7 +341,7 @@ class Navigator(QObject):
             row: A timeline row, or a placeholder row for a graph sample.
             series: The sample's series, if applicable.
         """
-        at_ns = row.peak_ns
+        at_ns = row.focus_ns
         if at_ns is None and not row.is_lasting:
             at_ns = (row.at_ns + row.until_ns) // 2
 

@@ -18,6 +18,7 @@ from helios_desktop.core.timeline.historical_health import historical_health
 from tests.support.reducer_driver import NS, ReducerDriver, types
 from tests.support.spec_messages import GATEWAY, SpecDriver, reconnect, restart
 from tests.support.spec_server import EXAMPLES
+from tests.support.timelines import build_live_timeline, rows_of
 
 
 @pytest.mark.parametrize(
@@ -97,6 +98,17 @@ def test_past_moment_names_its_leader() -> None:
 
     assert health.text == "node1 was leader, term 5. Writes worked."
     assert not health.is_available
+
+
+def test_start_row_opens_the_first_status() -> None:
+    driver = ReducerDriver()
+    driver.live(GATEWAY)
+    driver.wait(1)
+    driver.frame(GATEWAY, "status", EXAMPLES["status"])
+
+    (start,) = (row for row in rows_of(build_live_timeline(driver.observations)) if row.type == "start")
+
+    assert start.at_ns < driver.now_ns == start.focus_ns
 
 
 def test_error_is_an_event_and_changes_nothing() -> None:

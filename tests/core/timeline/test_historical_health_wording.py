@@ -88,7 +88,7 @@ def test_outage_text_reflects_certainty(fields: dict[str, Any], leader: str, hea
     assert health.level == Health.CRITICAL
     assert health.writes == writes
     assert health.headline == headline
-    assert health.detail == f"{leader} {headline}."
+    assert health.detail == leader
 
 
 def test_lost_member_precedes_other_problems() -> None:
