@@ -57,6 +57,9 @@ SHAPES: Final = {
     "bookmark": '<path d="M4.5 2.5H11.5V13.5L8 10.5 4.5 13.5Z" fill="none" stroke="currentColor" stroke-width="1.2"/>',
     "database": '<path d="M3.5 4.3C3.5 1.9 12.5 1.9 12.5 4.3S3.5 6.7 3.5 4.3V11.7C3.5 14.1 12.5 14.1 12.5 11.7V4.3" '
     'fill="none" stroke="currentColor" stroke-width="1.2"/>',
+    "clock": '<g fill="none" stroke="currentColor" stroke-width="1.2"><circle cx="8" cy="8" r="5.4"/>'
+    '<path d="M8 4.8V8.2L10.2 9.5"/></g>',
+    "pulse": '<path d="M2 9.5H5L7 3.5 9.3 12.5 11 9.5H14" fill="none" stroke="currentColor" stroke-width="1.2"/>',
     "switch": '<rect x="1.5" y="4.5" width="13" height="7" rx="3.5" fill="none" stroke="currentColor" '
     'stroke-width="1.2"/><circle cx="5" cy="8" r="1.7" fill="currentColor"/>',
     "settings": '<path d="M2 5H14M2 11H14" stroke="currentColor" stroke-width="1.2"/>'

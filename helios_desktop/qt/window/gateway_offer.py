@@ -1,10 +1,10 @@
-"""The *Add addresses…* button below the node cards, and its dialog."""
+"""The *Add addresses* dialog, which the *Peers* card opens."""
 
 from collections.abc import Mapping
 from itertools import islice
 from typing import Final
 
-from PySide6.QtCore import Qt, Signal
+from PySide6.QtCore import QObject, Qt, Signal
 from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QLineEdit, QPushButton, QStyle, QStyleOptionFrame, QWidget
 
@@ -16,9 +16,8 @@ from helios_desktop.qt.connect.config_builder import missing_gateways
 from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.style.dimensions import scaled
 from helios_desktop.qt.style.style_sheet import BODY, PAD
-from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.dialogs import MEDIUM, ModalDialog, make_form
-from helios_desktop.qt.widgets.labels import make_label, make_note, show_text, show_tip
+from helios_desktop.qt.widgets.labels import make_label, make_note, show_text
 from helios_desktop.qt.widgets.painting import fit_name
 
 _INNER_MARGIN_PX: Final = 6
@@ -28,29 +27,26 @@ _MAX_FIELDS: Final = 6
 _MAX_NAME_PX: Final = 140
 
 
-class GatewayOffer(ToolButton):
-    """Button that asks for the gateways of unmonitored nodes. It is hidden if there are none."""
+class GatewayOffer(QObject):
+    """Asks for the gateways of unmonitored nodes."""
 
     accepted = Signal(str)
     """Emitted with the addresses to add, separated by commas."""
 
     def __init__(self, view: ViewContext) -> None:
-        super().__init__("Add addresses…", kind="link")
+        super().__init__()
         self._view = view
-        self._guesses: dict[str, str] = {}
-        self.clicked.connect(self._ask)
-        self.hide()
 
-    def refresh(self) -> None:
-        """Show or hide the button."""
+    def guesses(self) -> dict[str, str]:
+        """Return the guessed address, or "", of each node whose gateway can be added."""
         monitor = self._view.live
-        self._guesses = {} if monitor is None else missing_gateways(monitor)
-        self.setVisible(bool(self._guesses))
-        if self._guesses:
-            show_tip(self, _request_text(self._guesses, self._view.names))
+        return {} if monitor is None else missing_gateways(monitor)
 
-    def _ask(self) -> None:
-        dialog = GatewayDialog(self.window(), self._guesses, self._view.names)
+    def ask(self, window: QWidget) -> None:
+        """Open the dialog above `window`, if there is a gateway to add."""
+        if not (guesses := self.guesses()):
+            return
+        dialog = GatewayDialog(window, guesses, self._view.names)
         dialog.accepted.connect(lambda: self.accepted.emit(dialog.addresses))
         self._view.leaving_cluster.connect(dialog.reject)  # the addresses must not get another cluster's password
         dialog.open()

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from PySide6.QtCore import QPoint
-from PySide6.QtWidgets import QApplication, QLabel, QWidget
+from PySide6.QtWidgets import QApplication, QLabel
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.member_colours import member_colours
@@ -30,7 +30,7 @@ from tests.support.recordings import NODES, advance_cluster, start_recorded_clus
 @pytest.fixture
 def nodes(qtbot: QtBot, view: ViewContext) -> NodeCards:
     """Return a visible row of node cards."""
-    cards = NodeCards(view, QWidget())
+    cards = NodeCards(view)
     cards.stack(None)
     qtbot.addWidget(cards)
     cards.resize(1280, 80)
@@ -275,7 +275,7 @@ async def test_subscription_link_disabled_in_replay(nodes: NodeCards, view: View
 def test_cards_show_same_commit_immediately(qtbot: QtBot, live: FakeCluster) -> None:
     """The cards agree as soon as all nodes have reported the same index."""
     advance_cluster(live, 20)
-    qtbot.addWidget(cards := NodeCards(view_of(live), QWidget()))
+    qtbot.addWidget(cards := NodeCards(view_of(live)))
 
     for node in NODES:
         live.status(node, commit=104_300)

@@ -3,7 +3,7 @@
 import pytest
 from msgspec.json import encode
 from PySide6.QtCore import QPoint
-from PySide6.QtWidgets import QApplication
+from PySide6.QtWidgets import QApplication, QWidget
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.state import NodeState
@@ -41,23 +41,23 @@ def view(fake: FakeCluster) -> ViewContext:
     return view_of(fake)
 
 
-def offer_of(qtbot: QtBot, view: ViewContext) -> GatewayOffer:
-    offer = GatewayOffer(view)
-    qtbot.addWidget(offer)
-    offer.refresh()
-    return offer
+@pytest.fixture
+def offer(view: ViewContext) -> GatewayOffer:
+    return GatewayOffer(view)
 
 
 @pytest.fixture
-def offer(qtbot: QtBot, view: ViewContext) -> GatewayOffer:
-    return offer_of(qtbot, view)
+def parent(qtbot: QtBot) -> QWidget:
+    widget = QWidget()
+    qtbot.addWidget(widget)
+    widget.show()
+    return widget
 
 
-def open_dialog(offer: GatewayOffer) -> GatewayDialog:
-    offer.refresh()
-    click(offer)
+def open_dialog(offer: GatewayOffer, parent: QWidget) -> GatewayDialog:
+    offer.ask(parent)
     QApplication.processEvents()
-    (dialog,) = offer.findChildren(GatewayDialog)
+    (dialog,) = parent.findChildren(GatewayDialog)
     return dialog
 
 
@@ -97,7 +97,7 @@ def test_gateway_prompt_needs_real_cluster_and_attempts(
     fake.phase("a:8080", Phase.LIVE)
     status = encode({"type": "status", "data": EXAMPLES["status"], "simulated": is_simulated}).decode()
     fake.see(Observation("a:8080", 1, fake.now_ns, Kind.FRAME, status))
-    assert offer_of(qtbot, view_of(fake)).isVisible() is asks
+    assert bool(GatewayOffer(view_of(fake)).guesses()) is asks
 
 
 @pytest.mark.parametrize(("dead_hosts", "asks"), [("b", True), ("bc", False)])
@@ -107,25 +107,25 @@ def test_silent_address_counts_as_one_member(qtbot: QtBot, dead_hosts: str, asks
         fake.phase(f"{host}:8080", Phase.BACKOFF, Cause.REFUSED)
     fake.phase("a:8080", Phase.LIVE)
     fake.frame("a:8080", "status", EXAMPLES["status"])
-    assert offer_of(qtbot, view_of(fake)).isVisible() is asks
+    assert bool(GatewayOffer(view_of(fake)).guesses()) is asks
 
 
-def test_guesses_are_added_as_they_were_shown(qtbot: QtBot, offer: GatewayOffer, fake: FakeCluster) -> None:
-    assert "Add the gateways of node2 and node3." in offer.toolTip()
-    dialog = open_dialog(offer)
+def test_guesses_are_added_as_they_were_shown(
+    qtbot: QtBot, offer: GatewayOffer, parent: QWidget, fake: FakeCluster
+) -> None:
+    dialog = open_dialog(offer, parent)
 
     add_peer(fake, "evil")
-    offer.refresh()
 
     with qtbot.waitSignal(offer.accepted) as signal:
         click(dialog.add)
     assert signal.args == [SUGGESTIONS]
 
 
-def test_guesses_are_fully_visible(offer: GatewayOffer, fake: FakeCluster) -> None:
+def test_guesses_are_fully_visible(offer: GatewayOffer, parent: QWidget, fake: FakeCluster) -> None:
     host = "node4.raft.production.example.com.and.a.long.way.further.on.it.ends.with.evil.test"
     add_peer(fake, host)
-    dialog = open_dialog(offer)
+    dialog = open_dialog(offer, parent)
     field = dialog.fields["node4"]
 
     texts = set()
@@ -140,18 +140,18 @@ def test_guesses_are_fully_visible(offer: GatewayOffer, fake: FakeCluster) -> No
     assert dialog.addresses == SUGGESTIONS
 
 
-def test_no_guess_is_scrolled_out_of_view(offer: GatewayOffer, fake: FakeCluster) -> None:
+def test_no_guess_is_scrolled_out_of_view(offer: GatewayOffer, parent: QWidget, fake: FakeCluster) -> None:
     fake.frame("gw:8080", "status", EXAMPLES["status"] | {"peers": [f"node{number}" for number in range(2, 60)]})
 
-    dialog = open_dialog(offer)
+    dialog = open_dialog(offer, parent)
 
     assert len(dialog.fields) > 1
     assert all(field.visibleRegion().boundingRect() == field.rect() for field in dialog.fields.values())
 
 
 @pytest.mark.parametrize("text", ["mine:8080", ""])
-def test_typed_text_is_preserved(offer: GatewayOffer, text: str) -> None:
-    dialog = open_dialog(offer)
+def test_typed_text_is_preserved(offer: GatewayOffer, parent: QWidget, text: str) -> None:
+    dialog = open_dialog(offer, parent)
     fill(dialog.fields["node2"], text)
 
     dialog.resize(900, dialog.height())
@@ -159,8 +159,8 @@ def test_typed_text_is_preserved(offer: GatewayOffer, text: str) -> None:
     assert dialog.fields["node2"].text() == text
 
 
-def test_other_cluster_closes_the_dialog(offer: GatewayOffer, view: ViewContext) -> None:
-    dialog = open_dialog(offer)
+def test_other_cluster_closes_the_dialog(offer: GatewayOffer, parent: QWidget, view: ViewContext) -> None:
+    dialog = open_dialog(offer, parent)
     assert dialog.isVisible()
 
     show(view, partial_cluster("other:8080").monitor)

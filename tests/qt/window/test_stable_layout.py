@@ -232,7 +232,7 @@ async def test_unmonitored_node_gets_a_lane_once_it_leads(window: MainWindow) ->
     await settle(window)
     panels = window.panels
     assert panels.charts.node_lanes == ["node1"]
-    assert panels.nodes.cards["node2"].height() < panels.nodes.cards["node1"].height() / 2
+    assert list(panels.nodes.cards) == ["node1"]
     assert panels.banner.isHidden()
     assert panels.timeline.rows.viewport().height() >= 8 * panels.timeline.rows.sizeHintForRow(0)
 

@@ -2,6 +2,7 @@
 
 from PySide6.QtWidgets import QApplication, QMenu
 
+from helios_desktop.core.cluster.node_values import Panel
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.navigation.navigator import LOADING
 from helios_desktop.qt.timeline.panel import TimelinePanel
@@ -61,8 +62,9 @@ def choose_cluster_action(window: MainWindow, row: int, title: str) -> None:
 
 async def add_gateway(window: MainWindow, address: str) -> GatewayDialog:
     """Enter only `address` in the *Add addresses* dialog, and press Return."""
-    await until(window.panels.gateway_offer.isVisible)
-    user.click(window.panels.gateway_offer)
+    panels = window.panels.nodes.panels
+    await until(lambda: Panel.PEERS in panels and panels[Panel.PEERS].isVisible() and panels[Panel.PEERS].card.note)
+    user.click(panels[Panel.PEERS])
     dialog = await user.wait_for_child(window, GatewayDialog)
     first, *others = dialog.fields.values()
     for field in others:

@@ -1,0 +1,232 @@
+"""Tests for the *Peers* card and the status panels of a single gateway."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+import pytest
+from PySide6.QtWidgets import QApplication, QLabel
+
+from helios_desktop.core.cluster.node_values import Panel, only_monitored_node
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.qt.status.node_cards import NodeCard
+from helios_desktop.qt.window.gateway_offer import GatewayDialog
+from helios_desktop.qt.window.main_window import MainWindow
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import ALL_TOPICS, Topic
+from tests.qt.settling import settle
+from tests.support.etcd.captures import START_NS, observations
+from tests.support.fakes import FakeCluster
+from tests.support.qt import user
+from tests.support.qt.fakes import show
+from tests.support.recordings import start_recorded_cluster
+from tests.support.spec_server import EXAMPLES
+
+GATEWAY = "gw:8080"
+STATUS_PANELS = [Panel.SNAPSHOT, Panel.UPTIME, Panel.LATENCY, Panel.GATEWAY]
+
+
+def connect(fake: FakeCluster | None = None, **status: object) -> FakeCluster:
+    fake = fake or FakeCluster(f"http://{GATEWAY}")
+    fake.phase(GATEWAY, Phase.LIVE)
+    fake.frame(GATEWAY, "status", EXAMPLES["status"] | status)
+    for message_type in ("snapshot", "uptime", "latency"):
+        fake.frame(GATEWAY, message_type, EXAMPLES[message_type])
+    fake.wait(2)
+    return fake
+
+
+async def watch(window: MainWindow, fake: FakeCluster, size: tuple[int, int] = (1280, 800)) -> dict[Panel, NodeCard]:
+    window.resize(*size)
+    show(window.view, fake.monitor)
+    await settle(window)
+    return window.panels.nodes.panels
+
+
+def visible_panels(window: MainWindow) -> list[Panel]:
+    return [key for key in Panel if key in window.panels.nodes.panels and window.panels.nodes.panels[key].isVisible()]
+
+
+def text_on(card: NodeCard) -> str:
+    return " ".join(" ".join(label.text() for label in card.findChildren(QLabel) if label.isVisible()).split())
+
+
+async def test_panels_show_the_example_messages(window: MainWindow) -> None:
+    panels = await watch(window, connect())
+
+    assert {key: text_on(panel) for key, panel in panels.items()} == {
+        Panel.PEERS: "Peers not monitored Add addresses… node2, node3",
+        Panel.SNAPSHOT: "Last snapshot Taken 2 s ago Index 1,000 Size 1.05 MB Duration 150 ms",
+        Panel.UPTIME: "Uptime Current 1 d 30 min Total 5 d 15 min Sessions 5",
+        Panel.LATENCY: "Latency append_entries Average 2.5 ms Minimum 1 ms Maximum 10 ms Calls 1,000",
+        Panel.GATEWAY: "Gateway gw:8080 Round trip — Dropped — Malformed 0",
+    }
+    assert text_on(window.panels.nodes.cards["node1"]) == "node1 Leader Term 5 Commit 1,000 Applied 1,000 Lag 0"
+
+
+async def test_one_node_cluster_may_be_called_like_a_panel(window: MainWindow) -> None:
+    await watch(window, connect(node_id="Uptime", leader="Uptime", peers=[]))
+
+    assert list(window.panels.nodes.cards) == ["Uptime"]
+    assert visible_panels(window) == STATUS_PANELS
+
+
+async def test_several_gateways_have_no_panels(window: MainWindow, live: FakeCluster) -> None:
+    await watch(window, live)
+    assert not visible_panels(window)
+
+
+async def test_panels_without_room_are_dropped_from_the_end(window: MainWindow) -> None:
+    fake = connect()
+    await watch(window, fake, (1280, 660))
+    assert visible_panels(window) == [Panel.PEERS, Panel.SNAPSHOT, Panel.UPTIME]
+
+    await watch(window, fake, (800, 600))
+    assert visible_panels(window) == [Panel.PEERS]
+    assert "Uptime 1 d" in text_on(window.panels.nodes.cards["node1"])
+
+
+@pytest.mark.parametrize("size", [(1280, 800), (800, 600)])
+@pytest.mark.parametrize(
+    "nodes",
+    [[f"node{number}" for number in range(2, 60)], [f"{'host-' * 11}{number:05}" for number in range(6)]],
+    ids=["many", "long"],
+)
+async def test_peers_wrap_with_leader_first(window: MainWindow, nodes: Sequence[str], size: tuple[int, int]) -> None:
+    node, *peers = nodes
+    panels = await watch(window, connect(node_id=node, state="Follower", leader=peers[-1], peers=peers), size)
+
+    card = panels[Panel.PEERS]
+    (label,) = (label for label in card.findChildren(QLabel) if "\n" in label.text() and label.isVisible())
+    entries, _, rest = label.text().partition(" and ")
+    assert entries.split(",")[0].endswith(f"{peers[-1][-2:]} (leader)")
+    assert len(entries.split(",")) + int(rest.removesuffix(" more") or 0) == len(peers)
+    assert label.size().expandedTo(label.sizeHint()) == label.size()
+    assert card.rect().contains(label.geometry())
+
+
+async def test_keyboard_reaches_and_opens_panels(window: MainWindow) -> None:
+    panels = await watch(window, connect())
+    window.activateWindow()
+    window.panels.nodes.cards["node1"].setFocus()
+    await settle(window)
+
+    names = []
+    for _panel in panels:
+        user.press(window, "Tab")
+        focused = QApplication.focusWidget()
+        assert focused is not None
+        names.append(focused.accessibleName())
+    assert names == [
+        "Peers not monitored: node2, node3. Add addresses…",
+        *(f"{key.value} of node1" for key in STATUS_PANELS),
+    ]
+
+    user.press(window, "Return")
+    await settle(window)
+    assert window.view.node == "node1"
+    assert visible_panels(window) == [Panel.PEERS]
+
+    user.click(panels[Panel.PEERS])
+    (dialog,) = window.findChildren(GatewayDialog)
+    assert list(dialog.fields) == ["node2", "node3"]
+    dialog.reject()
+
+
+@pytest.mark.parametrize(
+    ("topic", "key"), [(Topic.SNAPSHOT, Panel.SNAPSHOT), (Topic.UPTIME, Panel.UPTIME), (Topic.LATENCY, Panel.LATENCY)]
+)
+async def test_unsubscribed_panel_is_turned_off(window: MainWindow, topic: Topic, key: Panel) -> None:
+    fake = connect()
+    fake.sent_subscribe(GATEWAY, ALL_TOPICS - {topic})
+    panels = await watch(window, fake)
+
+    links = {key: link.text() for key, panel in panels.items() for link in panel.links if link.isVisible()}
+    assert links == {key: "Turned off"}
+
+
+async def test_lost_connection_dims_panels_and_keeps_last_leader(window: MainWindow) -> None:
+    fake = connect(state="Follower", leader="node2")
+    fake.frame(GATEWAY, "status", EXAMPLES["status"] | {"state": "Follower", "leader": "node3", "term": 6})
+    fake.wait(2)
+    fake.phase(GATEWAY, Phase.BACKOFF, Cause.REFUSED, attempt=1)
+    fake.wait(20)
+    panels = await watch(window, fake)
+
+    assert all(value.is_old for key in STATUS_PANELS for value in panels[key].card.values)
+    assert panels[Panel.PEERS].card.cause == "node3 (was leader), node2"
+
+
+async def test_reconnect_has_one_countdown(window: MainWindow) -> None:
+    fake = connect()
+    fake.phase(GATEWAY, Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=fake.now_ns + 50 * NS)
+
+    for wait_s in (0, 20):
+        fake.wait(wait_s)
+        await watch(window, fake)
+        texts = [label.text() for label in window.findChildren(QLabel) if label.isVisible()]
+        texts.append(window.panels.header.live.text())
+        assert len([text for text in texts if f"in {50 - wait_s}\xa0s" in text]) == 1
+
+
+async def test_latency_panel_follows_the_graph(window: MainWindow) -> None:
+    fake = connect()
+    stats = EXAMPLES["latency"]["aggregated"]["append_entries"]
+    fake.frame(GATEWAY, "latency", {"aggregated": {"append_entries": stats, "vote": stats | {"avg_value_ms": 7}}})
+    fake.wait(2)
+    panels = await watch(window, fake)
+
+    window.panels.charts.selection.choose_latency("vote", "")
+    window.panels.charts.redraw()
+    await settle(window)
+    await settle(window)
+
+    assert text_on(panels[Panel.LATENCY]).startswith("Latency vote Average 7 ms")
+
+
+async def test_cumulative_latency_says_since_start(window: MainWindow) -> None:
+    fake = connect()
+    total_ms = 2500.0
+    for period in range(1, 20):
+        total_ms += 100 * (2 + period % 3)
+        count = 1000 + 100 * period
+        stats = {"count": count, "avg_value_ms": total_ms / count, "min_value_ms": 1, "max_value_ms": 10}
+        fake.frame(GATEWAY, "status", EXAMPLES["status"])
+        fake.frame(GATEWAY, "latency", {"aggregated": {"append_entries": stats}})
+        fake.wait(5)
+    panels = await watch(window, fake)
+
+    assert text_on(panels[Panel.LATENCY]).startswith("Latency append_entries since start")
+
+
+async def test_panels_show_the_selected_time_of_a_recording(window: MainWindow, tmp_path: Path) -> None:
+    path = tmp_path / "one.journal"
+    fake = connect(await start_recorded_cluster(path))
+    earlier_ns = fake.now_ns
+    fake.wait(2)
+    fake.frame(GATEWAY, "snapshot", EXAMPLES["snapshot"] | {"index": 2000})
+    fake.wait(1)
+    await fake.monitor.close_recording()
+    window.resize(1280, 800)
+    show(window.view, await open_replay(path, fake.monitor.config))
+    await settle(window)
+    panels = window.panels.nodes.panels
+    assert "Index 2,000" in text_on(panels[Panel.SNAPSHOT])
+    assert text_on(panels[Panel.PEERS]) == "Peers not monitored node2, node3"
+
+    window.panels.charts.pin_at(earlier_ns)
+    await settle(window)
+
+    assert "Taken 2 s ago Index 1,000" in text_on(panels[Panel.SNAPSHOT])
+
+
+async def test_etcd_member_has_no_panels(window: MainWindow) -> None:
+    fake = FakeCluster("etcd://127.0.0.1:12379", start_s=START_NS / NS)
+    for observation in observations("leader_killed"):
+        if observation.observer == "127.0.0.1:12379" and observation.received_ns < START_NS + 5 * NS:
+            fake.now_s = observation.received_ns / NS
+            fake.see(observation)
+    await watch(window, fake)
+
+    assert only_monitored_node(window.view.state) is not None
+    assert not set(visible_panels(window)) & set(STATUS_PANELS)
