@@ -97,7 +97,6 @@ GO_LATENCY: Final[Messages] = GO | {
 
 
 _LEADER: Final = {
-    "Role": "Leader",
     "Term": "5",
     "Commit index": "1,200",
     "Last applied": "1,190",

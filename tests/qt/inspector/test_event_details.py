@@ -11,7 +11,7 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.core.text.formatting import TimeStyle
+from helios_desktop.core.text.formatting import TimeStyle, time_text
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.qt.inspector.details_page import MAX_CHARACTERS, pretty
 from helios_desktop.qt.inspector.event_details import EventDetails
@@ -52,6 +52,16 @@ def numbers_of(recorded: FakeCluster, event_type: str) -> list[int]:
 
 def text_of(page: EventDetails) -> str:
     return page.text.plain_text.replace("\N{NO-BREAK SPACE}", " ")
+
+
+async def test_time_is_shown_once(page: EventDetails, recorded: FakeCluster) -> None:
+    recorded.frame("node1", "error", {"error": "Disk full"})
+    select_event(page._view, recorded.monitor.log.end - 1)
+    assert page.shown is not None
+
+    at = time_text(page.shown.at_ns, TimeStyle.UTC, digits=3)
+    assert at in page.origin.text()
+    assert at not in text_of(page)
 
 
 def test_placeholder_without_event(qtbot: QtBot, live: FakeCluster) -> None:

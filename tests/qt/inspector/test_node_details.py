@@ -91,6 +91,22 @@ def test_sections_without_data_are_absent(qtbot: QtBot, fake: FakeCluster) -> No
     assert "Addresses" not in text
 
 
+def test_long_names_leave_room_for_reports(qtbot: QtBot, fake: FakeCluster) -> None:
+    node, *peers = (f"{digit * 4}3c9e-52d7-4b08-9a6d-e40b7c58d2a{digit}" for digit in "468")
+    fake.phase("gateway", Phase.LIVE)
+    fake.frame("gateway", "status", {"node_id": node, "state": "Leader", "term": 5, "peers": peers})
+    page = page_of(qtbot, fake, node)
+    page.text.grab()
+
+    assert page.text.document().find("Leader, term 5.").block().layout().lineCount() == 1
+
+
+def test_leader_role_is_shown_once(qtbot: QtBot, fake: FakeCluster) -> None:
+    fake.phase("node1", Phase.LIVE)
+    fake.status("node1")
+    assert page_of(qtbot, fake, "node1").text.plain_text.lower().count("leader") == 1
+
+
 def test_card_and_panel_agree_on_leader_lag(qtbot: QtBot, fake: FakeCluster) -> None:
     status = {"node_id": "node1", "state": "Leader", "term": 1, "commit_index": 100, "last_applied": 60}
     fake.phase("node1", Phase.LIVE)
@@ -134,7 +150,7 @@ def test_follower_is_compared_with_the_leader(qtbot: QtBot, cluster: FakeGoClust
     assert row(page, "Compared with the leader", 3)[1:] == ["node-1", "node-3"]
     assert "Follower, term 42." in page.text.plain_text
     assert "Its leader" not in page.text.plain_text  # a Go gateway does not report that
-    assert row(page, "Role") == ["Follower", "Leader"]
+    assert page.text.plain_text.count("Follower") == 1
     assert row(page, "Term") == ["42", "42"]
     follower_index, leader_index = row(page, "Commit index")
     assert follower_index >= leader_index
@@ -284,4 +300,4 @@ def test_historical_status_avoids_present_tense(qtbot: QtBot, cluster: FakeGoClu
     view.show_periods(())
     view.navigator.pause()
     view.navigator.open_node("node-1")
-    assert page.text.plain_text.startswith("Follower.")
+    assert page.text.plain_text.startswith("Reports about node-1\nnode-1\nFollower, term 42.")
