@@ -43,9 +43,9 @@ class PausePlan:
 
 
 class Pause(NamedTuple):
-    """The time between the commit of `index` and the next commit."""
+    """The time between the commit of `commit_index` and the next commit."""
 
-    index: int
+    commit_index: int
     since_s: float
     until_s: float
 
