@@ -267,7 +267,7 @@ def _commit_rise(outage: Outage, facts: _OutageFacts) -> CommitRise | None:
     using the isolated member.
     """
     is_local = outage.certainty is Certainty.LOCAL and outage.is_harmful
-    if outage.ended_ns is None or outage.rise or not (is_local and outage.was_busy_before):
+    if outage.ended_ns is None or outage.rise or not is_local:
         return None
 
     statuses = filter(None, map(facts.evidence.status, facts.evidence.valid_observers))
@@ -276,7 +276,8 @@ def _commit_rise(outage: Outage, facts: _OutageFacts) -> CommitRise | None:
 
     earlier = [advance for advance in facts.advances if advance.at_ns <= outage.began_ns.latest]
     later = next((advance for advance in facts.advances if advance.at_ns > outage.lasted_until_ns), None)
-    if not earlier or later is None or later.at_ns > outage.ended_ns + 2 * facts.period_ns:
+    was_busy = is_busy(facts.evidence, earlier) and outage.began_ns.latest - earlier[-1].at_ns <= 3 * facts.period_ns
+    if not was_busy or later is None or later.at_ns > outage.ended_ns + 2 * facts.period_ns:
         return None
 
     usual = usual_commits(facts.evidence, earlier, later.at_ns - earlier[-1].at_ns)
