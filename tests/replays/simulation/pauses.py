@@ -97,12 +97,11 @@ class PauseRun(Run):
         commits_s = self._run_for(plan.lead_s + plan.length_s + _AFTER_S)
         self.pauses = [Pause(index, since_s, until_s) for (index, since_s), (_, until_s) in pairwise(commits_s.items())]
 
-    def pause_of(self, outage: Outage) -> Pause:
-        """Return the longest true pause that overlaps an outage."""
+    def pauses_of(self, outage: Outage) -> list[Pause]:
+        """Return the true pauses that overlap an outage, oldest first."""
         since_s = simulated_s(outage.began_ns.earliest) + 2 * _STEP_S  # it may start where the last pause ended
         until_s = simulated_s(outage.ended_ns or self.monitor.now_ns)
-        overlapping = (pause for pause in self.pauses if pause.since_s <= until_s and since_s <= pause.until_s)
-        return max(overlapping, key=lambda pause: pause.length_s)
+        return [pause for pause in self.pauses if pause.since_s <= until_s and since_s <= pause.until_s]
 
     def _start_monitors(self, _leader: str) -> dict[str, Monitor]:
         return {}

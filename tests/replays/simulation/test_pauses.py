@@ -1,6 +1,5 @@
 """The range of an outage contains the true pause between two commits."""
 
-from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
@@ -10,7 +9,7 @@ from hypothesis import strategies as st
 
 from helios_desktop.core.model.incident import Certainty
 from tests.replays.simulation.gateway import DIALECTS, simulated_s
-from tests.replays.simulation.pauses import FAULTS, PausePlan, PauseRun
+from tests.replays.simulation.pauses import FAULTS, Pause, PausePlan, PauseRun
 from tests.support.examples import examples
 from tests.tiers import slow_except
 
@@ -45,6 +44,9 @@ REGRESSIONS: Final = {
     "isolated leader catches up": PausePlan(
         4847, "isolate leader", dialect="ours", watched=0, period_s=1.0, write_s=0.05, lead_s=30.0, length_s=3.0
     ),
+    "two elections between statuses": PausePlan(
+        3159, "isolate leader", dialect="ours", watched=2, write_s=0.05, lead_s=8.0, length_s=4.8, extra_s=1.36
+    ),
     "old commits in a short-lived term": PausePlan(
         601, "isolate leader", nodes=5, dialect="ours", write_s=0.5, lead_s=9.458, length_s=13.625
     ),
@@ -52,29 +54,31 @@ REGRESSIONS: Final = {
 
 
 def false_claims(run: PauseRun) -> Iterator[str]:
-    """Yield each false claim, including those that the monitor corrected later."""
+    """Yield each false claim, including the ranges that the monitor corrected later."""
     for outage in run.monitor.stated:
         if outage.certainty is Certainty.LOCAL:
             continue  # its range is about the monitored nodes
-        pause = run.pause_of(outage)
+        pause = max(run.pauses_of(outage), key=lambda pause: pause.length_s)
         shortest_s, longest_s = outage.range_s
         if shortest_s is not None and shortest_s > pause.length_s + ERROR_S:
             yield f"minimum too long: {outage.sentence} {pause}"
         if longest_s is not None and longest_s < pause.length_s - ERROR_S:
             yield f"maximum too short: {outage.sentence} {pause}"
 
-    outages = run.monitor.state.outages
-    for outage in outages:
-        pause = run.pause_of(outage)
-        working_s = [at_s for at_s in run.monitor.seen_s.values() if at_s <= pause.since_s]
-        if pause.length_s > run.plan.write_s + ERROR_S and simulated_s(outage.began_ns.latest) < max(
-            working_s, default=0
-        ):
-            yield f"dated before new commits: {outage.sentence} {pause}"
+    reported: set[Pause] = set()
+    for outage in run.monitor.state.outages:
+        pauses = [pause for pause in run.pauses_of(outage) if pause.length_s > run.plan.write_s + ERROR_S]
+        if not pauses:
+            continue
+        pause = next((pause for pause in pauses if pause not in reported), None)
+        if pause is None:
+            yield f"several rows: {pauses}"
+            continue
 
-    for pause, count in Counter(map(run.pause_of, outages)).items():
-        if count > 1:
-            yield f"several rows: {pause}"
+        reported.add(pause)
+        working_s = max((at_s for at_s in run.monitor.seen_s.values() if at_s <= pause.since_s), default=0)
+        if simulated_s(outage.began_ns.latest) < working_s:
+            yield f"dated before new commits: {outage.sentence} {pause}"
 
 
 @pytest.mark.slow

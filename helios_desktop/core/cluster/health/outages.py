@@ -122,7 +122,9 @@ class _OutageFacts:
         if self.old_advances:
             proofs_ns.append(self.old_advances[-1].last_write_ns.earliest)
         if self.state.outages:
-            proofs_ns.append(self.state.outages[-1].lasted_until_ns)
+            # An election that was noticed afterwards may have been over long before.
+            previous = self.state.outages[-1]
+            proofs_ns.append(previous.lasted_until_ns if previous.shortest_ns else previous.began_ns.earliest)
         # A majority keeps responding during a write stall, so `led_ns` only bounds the loss of a leader or quorum.
         lacks_quorum = not self.evidence.can_commit(self.leadership.leader or "")
         if self.is_leaderless or (lacks_quorum and not was_busy_at(self.evidence, self.history.led_ns)):
