@@ -279,6 +279,11 @@ class ClusterHealth(Struct, frozen=True, gc=False):
     """
 
     @property
+    def is_untroubled(self) -> bool:
+        """Whether no problem was found in a partly monitored cluster, and it is known to have a leader."""
+        return self.is_partial and (bool(self.has_leader) or self.writes is Writes.WORKING)
+
+    @property
     def text(self) -> str:
         """Headline and detail in one line."""
         return f"{self.headline}. {self.detail}" if self.detail else self.headline

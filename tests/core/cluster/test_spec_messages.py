@@ -1,5 +1,6 @@
 """Tests for a single gateway that sends only the documented messages, some of them only once."""
 
+import random
 from collections.abc import Callable, Iterable
 from itertools import groupby
 from typing import Any
@@ -10,6 +11,7 @@ from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.history.series import Stat
 from helios_desktop.core.graphs.samples import value_at
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.incident import CommitRise
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.monitor.polling import messages_to_poll
 from helios_desktop.core.text.formatting import plain_numbers
@@ -70,9 +72,69 @@ def test_available_ends_with_the_commits_and_returns_with_them() -> None:
 @pytest.mark.parametrize("pattern", [[0, 1], [0, 0, 0, 40], [0, 1, 1, 1], [0] * 11 + [1]], ids=str)
 def test_occasional_writes_keep_the_neutral_headline(pattern: list[int]) -> None:
     driver = SpecDriver()
-    headlines_while_writing(driver, pattern)
+    headlines_while_writing(driver, pattern * 2)
 
     assert set(headlines_while_writing(driver, pattern * 4)) == {"node1 is leader, term 5"}
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_irregular_writes_do_not_alternate_the_headline(seed: int) -> None:
+    rng = random.Random(seed)
+
+    headlines = headlines_while_writing(SpecDriver(), (int(rng.random() < 0.85) for _status in range(100)))
+
+    assert len(list(groupby(headlines))) <= 4
+
+
+def test_election_in_an_idle_cluster_is_not_available() -> None:
+    driver = SpecDriver()
+    headlines_while_writing(driver, [0] * 20)
+    driver.data |= {"term": 6}
+
+    assert "Available" not in headlines_while_writing(driver, [1, 0, 0])
+
+
+def test_available_ends_with_the_connection() -> None:
+    driver = SpecDriver()
+    headlines_while_writing(driver, [50, 50])
+    driver.frame(GATEWAY, "status", driver.data | {"commit_index": 2000, "last_applied": 2000})
+    assert driver.state.health.is_available
+
+    driver.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.wait(1)
+
+    assert not driver.state.health.is_available
+
+
+def test_follower_without_commits_leaves_doubt() -> None:
+    driver = SpecDriver(state="Follower", leader="node2")
+    headlines_while_writing(driver, [50] * 5 + [0] * 10)
+
+    assert driver.state.health.is_partial
+    assert not driver.state.health.is_untroubled
+    assert driver.state.health.detail.endswith("Monitoring 1 of 3 nodes.")
+    past = historical_health(driver.state, driver.now_ns, [], driver.state)
+    assert past.health.headline == "node1 was follower, term 5"
+
+
+@pytest.mark.parametrize(
+    ("gap_s", "commits", "rise"),
+    [(0, [350, 50], CommitRise(350, 350)), (0, [10, 390], CommitRise(400, 400)), (300, [3_000, 50], None)],
+    ids=["at once", "slow catch-up", "disconnected"],
+)
+def test_commit_rise_covers_the_outage(gap_s: int, commits: list[int], rise: CommitRise | None) -> None:
+    driver = SpecDriver(state="Follower", leader="node2")
+    headlines_while_writing(driver, [50] * 12)
+    for term in range(6, 12):
+        driver.data |= {"state": "Candidate", "leader": "", "term": term}
+        headlines_while_writing(driver, [0])
+    if gap_s:
+        reconnect(driver, gap_s)
+
+    driver.data |= {"state": "Follower", "leader": "node2"}
+    headlines_while_writing(driver, [*commits, 50])
+
+    assert driver.state.outages[0].rise == rise
 
 
 def test_two_of_three_gateways_are_available_until_one_is_lost() -> None:

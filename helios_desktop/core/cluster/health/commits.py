@@ -10,6 +10,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.state import WriteProgress
+from helios_desktop.core.model.member_report import Capabilities
 from helios_protocol.timestamps import NS, EpochNs
 
 BUSY_GAP_NS: Final = 8 * NS // 5  # heuristic: one write per second, allowing for a late status
@@ -21,7 +22,7 @@ PAUSE_NS: Final = 9 * NS // 2
 A busy cluster shows new commits in every status, which a gateway sends every 5 s. The value is just under 5 s because a
 status can arrive early.
 """
-_STEADY_STEPS: Final = 6  # half a minute of a gateway's statuses, and fewer than the write history keeps
+_STEADY_NS: Final = 300 * NS  # heuristic: clients that pause by chance rarely write for this long without a pause
 
 
 def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
@@ -37,7 +38,8 @@ def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
     """
     steps = _steps(evidence, advances)[-3:]
     gap_ns = evidence.scale_duration(BUSY_GAP_NS)
-    if len(steps) < 3 or any(took_ns > _late_ns(evidence) for took_ns, _writes in steps):
+    late_ns = max(gap_ns, late_status_ns(evidence.capabilities))
+    if len(steps) < 3 or any(took_ns > late_ns for took_ns, _writes in steps):
         return False
     return sum(took_ns - gap_ns * writes for took_ns, writes in steps) <= 0
 
@@ -45,16 +47,22 @@ def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
 def is_advancing(evidence: Evidence) -> bool:
     """Return whether every recent status has shown new commits, up to now.
 
-    Occasional writes do not qualify, so the result does not change with each of them.
+    After a pause, commits must continue for `MAX_GAP_NS`, and for `_STEADY_NS` if the cluster keeps pausing. The result
+    therefore does not alternate under occasional writes.
     """
     history = evidence.state.writes
-    advances = [advance for advance in history.advances if advance.at_ns > history.since_ns]
-    if not advances or evidence.now_ns - advances[-1].at_ns > _late_ns(evidence):
+    last_ns = history.advances[-1].at_ns if history.advances else 0
+    if last_ns <= history.since_ns or evidence.now_ns - last_ns > late_status_ns(evidence.capabilities):
         return False
 
-    first_status = WriteProgress(0, history.since_ns, history.since_ns)
-    steps = _steps(evidence, [first_status, *advances])[-_STEADY_STEPS:]
-    return all(took_ns <= _late_ns(evidence) for took_ns, _writes in steps)
+    earlier_ns, resumed_ns = history.resumed_ns
+    keeps_pausing = resumed_ns - earlier_ns < _STEADY_NS
+    return last_ns - resumed_ns >= (_STEADY_NS if keeps_pausing else MAX_GAP_NS)
+
+
+def late_status_ns(capabilities: Capabilities) -> int:
+    """Return the longest interval between advances in which no status can have lacked new commits."""
+    return BUSY_GAP_NS * capabilities.status_period_ns // NS
 
 
 def usual_commits(evidence: Evidence, advances: Sequence[WriteProgress], duration_ns: int) -> int:
@@ -62,11 +70,6 @@ def usual_commits(evidence: Evidence, advances: Sequence[WriteProgress], duratio
     steps = _steps(evidence, advances)
     total_ns = sum(took_ns for took_ns, _writes in steps)
     return sum(writes for _took_ns, writes in steps) * duration_ns // total_ns if total_ns else 0
-
-
-def _late_ns(evidence: Evidence) -> int:
-    """Return the longest interval between advances in which no status can have lacked new commits."""
-    return max(evidence.scale_duration(BUSY_GAP_NS), BUSY_GAP_NS * evidence.capabilities.status_period_ns // NS)
 
 
 def was_busy_at(evidence: Evidence, at_ns: EpochNs) -> bool:

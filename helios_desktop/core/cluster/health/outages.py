@@ -46,6 +46,7 @@ _REGULAR_WRITES: Final = 3
 Even idle clusters have one or two. If a cluster in use stops responding, the outage is rated as probable rather than
 just suspected.
 """
+_CATCH_UP_NS: Final = 20 * NS  # heuristic: a few statuses, and less than an incident stays open after its recovery
 _MAX_UNSEEN_NS: Final = 60 * NS
 """Maximum gap between two writes that can be attributed to an election.
 
@@ -269,7 +270,8 @@ def _commit_rise(outage: Outage, facts: _OutageFacts) -> CommitRise | None:
     using the isolated member.
     """
     is_local = outage.certainty is Certainty.LOCAL and outage.is_harmful
-    if outage.ended_ns is None or outage.rise or not is_local:
+    is_recent = outage.is_end_seen and facts.now_ns - (outage.ended_ns or 0) <= _CATCH_UP_NS
+    if not (is_local and is_recent) or has_missed_writes(facts.history, outage.began_ns.latest):
         return None
 
     statuses = filter(None, map(facts.evidence.status, facts.evidence.valid_observers))
@@ -277,13 +279,24 @@ def _commit_rise(outage: Outage, facts: _OutageFacts) -> CommitRise | None:
         return None  # the advances count revisions
 
     earlier = [advance for advance in facts.advances if advance.at_ns <= outage.began_ns.latest]
-    later = next((advance for advance in facts.advances if advance.at_ns > outage.lasted_until_ns), None)
+    later = [advance for advance in facts.advances if advance.at_ns > outage.lasted_until_ns]
     was_busy = is_busy(facts.evidence, earlier) and outage.began_ns.latest - earlier[-1].at_ns <= 3 * facts.period_ns
-    if not was_busy or later is None or later.at_ns > outage.ended_ns + 2 * facts.period_ns:
+    if not (was_busy and later):
         return None
 
-    usual = usual_commits(facts.evidence, earlier, later.at_ns - earlier[-1].at_ns)
-    return CommitRise(later.progress - earlier[-1].progress, usual) if usual else None
+    # A member can need several statuses to catch up, and then advances much faster than usual.
+    last = later[0]
+    for before, after in pairwise(later):
+        if (
+            after.progress - before.progress
+            > 2 * usual_commits(facts.evidence, earlier, after.at_ns - before.at_ns) + 1
+        ):
+            last = after
+
+    actual = last.progress - earlier[-1].progress
+    usual = usual_commits(facts.evidence, earlier, last.at_ns - earlier[-1].at_ns)
+    is_new = outage.rise is None or actual > outage.rise.actual
+    return CommitRise(actual, usual) if usual and is_new else None
 
 
 def _has_ended_unseen(outage: Outage, facts: _OutageFacts) -> bool:

@@ -4,7 +4,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health.commits import is_busy
+from helios_desktop.core.cluster.health.commits import is_busy, late_status_ns
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.writes import KEPT_ADVANCES, WriteVerdict
 from helios_desktop.core.cluster.state import ObserverState, WriteHistory, WriteProgress
@@ -52,6 +52,10 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
     is_behind = (previous.progress or 0) < history.highest.value
     after_ns = min(previous.after_ns, history.highest.at_ns) if is_behind else previous.after_ns
     advance = WriteProgress(term, after_ns, status.at_ns, progress)
+
+    wrote_ns = max(history.since_ns, advances[-1].at_ns if advances else 0)
+    if advance.at_ns - wrote_ns > late_status_ns(observer.capabilities):
+        history = replace(history, resumed_ns=(history.resumed_ns[1], advance.at_ns))
 
     is_same_poll = advances and advance.at_ns - advances[-1].at_ns < observer.capabilities.status_period_ns // 4
     if is_same_poll and advances[-1].term == advance.term:
