@@ -94,7 +94,7 @@ def invoke(monkeypatch: pytest.MonkeyPatch) -> Passed:
         (f"export {PART} --format csv --out b", "export", Format.CSV),
         (f"export {PART} --out b.CSV", "export", Format.CSV),
         (f"export {PART} --out b.jsonl", "export", Format.EVENTS),
-        (f"export {PART} --format frames --out b.log", "export", Format.FRAMES),
+        (f"export {PART} --format jsonl --out b.log", "export", Format.EVENTS),
         (f"report {PART} --out b", "report", ExportOptions(B, bounds=BOUNDS)),
         ("record --demo --out b --for 5 --force", "record", RecordOptions(B, 5.0, overwrites=True)),
         ("record --demo --out b --notify", "record", {"notifies": True}),

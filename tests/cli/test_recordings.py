@@ -116,7 +116,6 @@ async def test_damaged_recording_is_an_error_in_every_command(
         show(path, out, err),
         show(path, out, err, is_raw=True),
         make(Format.CSV),
-        make(Format.FRAMES),
         make(None),
     ):
         with pytest.raises(CommandError, match="is damaged "):

@@ -73,8 +73,8 @@ class Home:
 async def check_exports(recording: Path, folder: Path) -> None:
     for file_format in Format:
         path = folder / f"export.{file_format.value}"
-        options = () if file_format is Format.FRAMES else ("--kind", "all")
-        assert await run(["export", str(recording), "--format", file_format.value, *options, "--out", str(path)]) == 0
+        options = ("--format", file_format.value, "--kind", "all")
+        assert await run(["export", str(recording), *options, "--out", str(path)]) == 0
         assert_no_secrets(path.read_text("utf-8"))
         assert "\x1b" not in path.read_text("utf-8")
     # The other formats have JSON with the server's exact text.

@@ -62,7 +62,7 @@ class ExportOptions:
         types: Event types to include, or None for all.
         zone: Time zone, or None for local time.
         has_periodic: Whether `export` includes periodic messages, such as status updates. Even if False, they are
-            included when exporting raw frames or when `types` lists them.
+            included when `types` lists them.
         kinds: Categories of timeline rows to include, such as outages (`--kind`).
         text: A validated timeline filter expression.
         reanalyzes: Whether to regenerate the recording's events with the current rules.
@@ -136,7 +136,7 @@ def _choose_format(name: str | None, path: Path) -> Format:
         return _FORMAT_NAMES[name]
     chosen = format_of(path, Format.EVENTS)
     if path.suffix and path.suffix.lower() != chosen.suffix:
-        suffixes = names_text(list(dict.fromkeys(known.suffix for known in Format)), "or")
+        suffixes = names_text([known.suffix for known in Format], "or")
         raise click.UsageError(f"“{path.suffix}” is not a supported export format: use {suffixes}, or add --format.")
     return chosen
 
@@ -147,7 +147,7 @@ def _choose_format(name: str | None, path: Path) -> Format:
     "file_format",
     metavar="FORMAT",
     type=click.Choice(list(_FORMAT_NAMES)),
-    help="csv, md, json, jsonl (or events), log, or frames (raw messages). Default: by file extension, else jsonl.",
+    help="csv, md, json, jsonl (or events), or log. Default: by file extension, else jsonl.",
 )
 @click.option(
     "--kind",
@@ -210,8 +210,8 @@ async def export(
 ) -> int:
     """Export the timeline of `source` and return the exit code. Raises `CommandError`."""
     types = options.types or parse_filter(options.text).types
-    is_default = file_format.has_rows and not options.kinds and types is None
-    kinds = options.kinds if file_format.has_rows else options.kinds or ALL_KINDS
+    is_default = not options.kinds and types is None
+    kinds = options.kinds
     if options.has_periodic and (kinds or is_default):
         kinds = Query(kinds).listed_kinds | {RowKind.PERIODIC}
 
@@ -227,9 +227,8 @@ async def export(
         print_message(err, exported.warning)
     if is_default and not options.has_periodic:
         print_message(err, f"{PERIODIC_OMITTED_NOTICE} To include them, add --periodic.")
-    noun = "row" if file_format.has_rows else "record"
     if target == options.path:
-        print_message(err, f"{plural(exported.count, noun)} in {options.path}")
+        print_message(err, f"{plural(exported.count, 'row')} in {options.path}")
     return part.code
 
 

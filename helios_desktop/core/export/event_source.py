@@ -5,7 +5,7 @@ Used by both the GUI and the CLI for live clusters, replays and files.
 
 import threading
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -13,12 +13,10 @@ from typing import Final
 
 from helios_desktop.core.journal.files import open_reader, reading
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind
+from helios_desktop.core.timeline.row import Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import LiveFeed, LiveUpdate, Timeline
 
 EVERYTHING: Final = EventFilter()
@@ -108,13 +106,13 @@ class EventSource:
 
 @dataclass(frozen=True)
 class SourceReader:
-    """Reader for the rows and observations matching a query. Created by `EventSource.open`.
+    """Reader for the rows matching a query. Created by `EventSource.open`.
 
     Attributes:
         source: The source that was opened.
         reader: The open file, or None if the source has no file.
         timeline: The source's unfiltered timeline.
-        query: Filter applied by `rows` and `observations`.
+        query: Filter applied by `rows`.
     """
 
     source: EventSource
@@ -136,26 +134,6 @@ class SourceReader:
         """Yield (row, event) pairs, oldest first. The event is None for rows without one."""
         return self.timeline.with_events(self.query)
 
-    def observations(self) -> Iterator[Observation]:
-        """Yield the raw server messages and connection changes that produced the selected rows.
-
-        Duplicates and the monitor's own timer ticks are omitted. If a file is filtered only by time, messages that
-        produced no row are included too.
-        """
-        event_filter = self.query.filter
-        live = self.source.live
-        whole_range = Query(ALL_KINDS, EventFilter(since_ns=event_filter.since_ns, until_ns=event_filter.until_ns))
-        if self.reader is None or self.query != whole_range:
-            yield from _observations_of(event for _row, event in self.rows() if event is not None)
-            return
-
-        for block in Search(self.reader, event_filter).observations():
-            yield from block
-        if live is not None:
-            end = self.reader.end_event()
-            unwritten_events = (event for number, event in live.events if number >= end)
-            yield from _observations_of(event for event in unwritten_events if event_filter.matches_time(event.at_ns))
-
 
 def source_of(cluster: ClusterSource) -> EventSource:
     """Create an export source for an entire recording, or for a live cluster up to the current time.
@@ -172,11 +150,3 @@ def source_of(cluster: ClusterSource) -> EventSource:
     if recording_path is None or not recording_path.exists():
         return EventSource(None, live, config.name, addresses, log.dropped)
     return EventSource(recording_path, live, config.name, addresses)
-
-
-def _observations_of(events: Iterable[Event]) -> Iterator[Observation]:
-    seen: set[int] = set()  # store hashes, since the messages may not fit in memory
-    for event in events:
-        if event.observation.kind is not Kind.TICK and (key := hash(event.observation)) not in seen:
-            seen.add(key)
-            yield event.observation

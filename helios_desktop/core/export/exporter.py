@@ -1,4 +1,4 @@
-"""Export timeline rows or raw observations to a file.
+"""Export timeline rows to a file.
 
 Records are streamed oldest first, and the file is written atomically.
 """
@@ -56,7 +56,7 @@ class ExportResult:
     """The result of an export.
 
     Attributes:
-        count: Number of exported rows or observations. In Markdown, a group of repeated rows counts as one.
+        count: Number of exported rows. In Markdown, a group of repeated rows counts as one.
         warning: Missing-data warning that must be shown to the user, or "" if there are no gaps.
     """
 
@@ -114,7 +114,7 @@ def count_rows(source: EventSource, queries: Sequence[Query]) -> list[int]:
 
 
 def write_export(path: Path, source: EventSource, request: ExportRequest, *, progress: Progress) -> ExportResult:
-    """Write the selected rows or observations to `path`. Call this in a worker thread.
+    """Write the selected rows to `path`. Call this in a worker thread.
 
     Args:
         path: Output file, which is replaced atomically and left untouched on error.
@@ -135,9 +135,9 @@ def write_export(path: Path, source: EventSource, request: ExportRequest, *, pro
     with _open_source(source, request.query) as reader:
         meta = read_meta(reader, exported_at_ns=request.exported_at_ns, is_complete=request.is_complete)
         if file_format.is_json:
-            counts = _count_by_type(reader, file_format, job)
+            counts = _count_by_type(reader, job)
             total = counts.total
-            header = json_line(meta_record(meta, counts, file_format=file_format, has_events=file_format.has_rows))
+            header = json_line(meta_record(meta, counts, file_format=file_format))
         else:
             total = reader.count(reader.query)
             mark = BYTE_ORDER_MARK if file_format is Format.CSV else ""
@@ -161,18 +161,13 @@ def write_export(path: Path, source: EventSource, request: ExportRequest, *, pro
     return ExportResult(written, gap_warning(meta, request.zone))
 
 
-def _count_by_type(reader: SourceReader, file_format: Format, job: Job) -> RecordingCounts:
-    if file_format.has_rows:
-        types_and_times = ((row.type, row.at_ns) for row, _event in reader.rows())
-    else:
-        types_and_times = ((observation.kind.value, observation.received_ns) for observation in reader.observations())
-
+def _count_by_type(reader: SourceReader, job: Job) -> RecordingCounts:
     by_type = Counter[str]()
     first_ns = None
     last_ns = None
-    for name, at_ns in types_and_times:
-        by_type[name] += 1
-        first_ns = first_ns or at_ns
-        last_ns = at_ns
+    for row, _event in reader.rows():
+        by_type[row.type] += 1
+        first_ns = first_ns or row.at_ns
+        last_ns = row.at_ns
         job.step()
     return RecordingCounts(by_type, first_ns, last_ns)

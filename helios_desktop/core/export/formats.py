@@ -1,4 +1,4 @@
-"""Export formats and their line writers. The export dialog and the CLI offer every member of `Format`."""
+"""Export formats and their line writers."""
 
 import re
 from collections.abc import Callable, Iterable, Iterator
@@ -17,12 +17,12 @@ from helios_desktop.core.export.markdown import markdown_header, markdown_lines
 from helios_desktop.core.export.metadata import ExportMetadata
 from helios_desktop.core.export.summary import SIMULATED_NOTICE
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.system.terminal import escaped_controls
 from helios_desktop.core.text.formatting import moment, repeated_offset
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.json_codec import DECODE_ERRORS
-from helios_protocol.timestamps import NS, format_timestamp
+from helios_protocol.timestamps import NS
 
 Writer = Callable[[SourceReader, tzinfo | None], Iterator[str]]
 """Function that yields an export's lines after the header. A zone of None means local time."""
@@ -42,29 +42,6 @@ def _parse_go_number(text: str) -> float:
 
 
 _decode_as_go: Final[Callable[[str], Any]] = msgspec.json.Decoder(float_hook=_parse_go_number).decode
-
-
-def frame_line(observation: Observation) -> str:
-    """Format an observation as a newline-terminated JSON line.
-
-    The keys are `received_at` (RFC 3339), `reported_by`, `kind` and the following:
-
-    - `connection`: the 1-based connection number, or 0 before the first connection.
-    - `text`: the observation's text, unchanged.
-    - `source`: the REST request or the log's `file:line`, or null for other kinds.
-    - `status`: the HTTP status of a REST response, or null for other kinds.
-    """
-    is_rest = observation.kind is Kind.REST
-    record = {
-        "received_at": format_timestamp(observation.received_ns),
-        "reported_by": observation.observer,
-        "connection": observation.epoch,
-        "kind": observation.kind.value,
-        "text": observation.text,
-        "source": observation.source if observation.kind in (Kind.REST, Kind.LOG) else None,
-        "status": observation.status if is_rest else None,
-    }
-    return json_line(record)
 
 
 def log_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
@@ -121,10 +98,6 @@ def _json_lines(reader: SourceReader, _zone: tzinfo | None) -> Iterator[str]:
     return (json_line(row_record(row, event)) for row, event in reader.rows())
 
 
-def _frame_lines(reader: SourceReader, _zone: tzinfo | None) -> Iterator[str]:
-    return map(frame_line, reader.observations())
-
-
 class Format(StrEnum):
     """An export file format. The value is the name used on the command line.
 
@@ -171,15 +144,8 @@ class Format(StrEnum):
         markdown_header,
     )
     EVENTS = "events", "JSON Lines", ".jsonl", "one JSON object per row, with all details", _json_lines
-    JSON = "json", "JSON", ".json", "like JSON Lines, but as a single array", _json_lines
+    JSON = "json", "JSON", ".json", "an array of rows with all details, for scripts", _json_lines
     LOG = "log", "Log", ".log", "plain lines, as the Go client logs them", _per_row(log_line), _notice_line(log_line)
-    FRAMES = (
-        "frames",
-        "Raw messages",
-        ".jsonl",
-        "the received messages, unchanged",
-        _frame_lines,
-    )
 
     @property
     def is_json(self) -> bool:
@@ -197,11 +163,6 @@ class Format(StrEnum):
             yield (",\n" if number else "\n") + line.removesuffix("\n")
         yield "\n]\n"
 
-    @property
-    def has_rows(self) -> bool:
-        """Whether the format exports timeline rows. False only for `FRAMES`, which exports the raw messages."""
-        return self is not Format.FRAMES
-
 
 FORMATS: Final = {file_format.value: file_format for file_format in Format}
 
@@ -211,8 +172,7 @@ def format_of(name: str | PurePath, otherwise: Format) -> Format:
 
     Args:
         name: The file name. Case does not matter.
-        otherwise: Format to return for an unknown extension. Also preferred over other formats that share its
-            extension, such as `.jsonl`.
+        otherwise: Format to return for an unknown extension.
     """
     suffix = PurePath(name).suffix.lower()
-    return next((found for found in (otherwise, *Format) if found.suffix == suffix), otherwise)
+    return next((found for found in Format if found.suffix == suffix), otherwise)

@@ -7,7 +7,6 @@ from typing import Any
 import pytest
 
 from helios_desktop.core.export.event_json import event_record, evidence_record
-from helios_desktop.core.export.formats import frame_line
 from helios_desktop.core.model.event import (
     ConnectionEvent,
     Event,
@@ -255,10 +254,6 @@ def test_evidence_has_the_kind_of_observation() -> None:
     assert evidence_record(tick(1))["kind"] == "tick"
     assert evidence_record(Observation("o", 1, 1, Kind.CONNECTION, "broken"))["phase"] is None
     assert evidence_record(Observation("o", 1, 1, Kind.FRAME, "broken"))["type"] == "malformed"
-
-
-def test_line_of_a_log_keeps_its_place() -> None:
-    assert json.loads(frame_line(Observation("o", 1, 1, Kind.LOG, "text", "etcd.log:7")))["source"] == "etcd.log:7"
 
 
 @pytest.mark.parametrize(

@@ -121,28 +121,6 @@ def test_export_without_events_is_a_valid_file(tmp_path: Path, file_format: Form
     assert (tmp_path / "out").read_text("utf-8").count("\n") == line_counts.get(file_format, 1)
 
 
-def test_frames_have_the_original_text(tmp_path: Path) -> None:
-    text = '{"type" : "error", "data": {"error": "=x"}}\n'
-    write_journal(tmp_path / "journal", [frame(0, "{broken"), frame(1, text)])
-    path = tmp_path / "out"
-    assert write(path, EventSource(tmp_path / "journal"), Format.FRAMES) == 2
-    head, first, second = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
-    assert head["observations"] == 2
-    assert head["by_kind"] == {"frame": 2}
-    assert head["time_zone"] == "UTC"
-    assert "events" not in head
-    assert first["text"] == "{broken"
-    assert second == {
-        "received_at": "2024-01-15T10:30:01.123456789Z",
-        "reported_by": "gw:8080",
-        "connection": 1,
-        "kind": "frame",
-        "text": text,
-        "source": None,
-        "status": None,
-    }
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("file_format", Format)
 def test_progress_rises_to_one(tmp_path: Path, many_events: list[Event], file_format: Format) -> None:

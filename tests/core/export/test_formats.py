@@ -16,7 +16,7 @@ from helios_desktop.core.export.formats import Format
 from helios_desktop.core.export.markdown import TABLE_HEAD
 from helios_desktop.core.text.formatting import plain_numbers
 from helios_desktop.core.timeline.grouping import group_repeats
-from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
+from helios_desktop.core.timeline.row import Query, RowKind
 from helios_desktop.core.timeline.timeline import read_timeline
 from helios_protocol.timestamps import format_timestamp
 from tests.core.timeline.streams import STREAMS, play_stream
@@ -50,13 +50,12 @@ def test_non_periodic_messages_exported_once_in_order(stream: list[tuple[str, fl
         lines = {file_format: lines_of(path, file_format, Query()) for file_format in Format}
         rows = rows_of(read_timeline(reader))
         sentences = [plain_numbers(row.text) for row in rows]
-        all_frames = lines_of(path, Format.FRAMES, Query(ALL_KINDS))
     table = lines.pop(Format.MARKDOWN)  # it has only the sentences, and so no marks
     assert [line.split(" | ")[3].replace("\\", "").replace("`", "") for line in table[::-1]] == [
         plain_numbers(group.row.text) for group in group_repeats(rows, UTC)
     ]
     assert [cells[4] for cells in csv.reader(lines[Format.CSV])] == sentences
-    for output in (*lines.values(), all_frames):
+    for output in lines.values():
         assert marks_in(output, markers) == markers
 
 
@@ -67,7 +66,7 @@ def test_outage_has_its_duration_and_our_time(tmp_path: Path) -> None:
     with journal_of(read_recording(RECORDINGS / "etcd-5.json.xz").observations, path) as reader:
         (outage,) = rows_of(read_timeline(reader), query)
     assert outage.duration
-    for file_format in set(Format) - {Format.FRAMES, Format.JSON}:
+    for file_format in set(Format) - {Format.JSON}:
         (line,) = lines_of(path, file_format, query)
         assert plain_numbers(outage.duration) in line.replace("\\", "")
     record = json.loads(lines_of(path, Format.EVENTS, query)[0])

@@ -156,7 +156,6 @@ def test_metadata_describes_selection(night: Path) -> None:
 
     meta, *rows = json.loads(export(Format.JSON))
     assert meta["filter"]["selected_rows"] == len(rows) == 2
-    assert len(export(Format.FRAMES).splitlines()) == 3
 
     markdown = export(Format.MARKDOWN)
     assert "- Filter: selected rows\n" in markdown
