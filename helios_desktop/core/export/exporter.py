@@ -5,7 +5,7 @@ Records are streamed oldest first, and the file is written atomically.
 
 import sqlite3
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, tzinfo
@@ -103,14 +103,14 @@ def read_header(source: EventSource, request: ExportRequest) -> str:
         return request.format.header(reader, read_meta(reader, exported_at_ns=request.exported_at_ns), request.zone)
 
 
-def count_rows(source: EventSource, queries: Sequence[Query]) -> list[int]:
-    """Return the number of rows matching each query. Call this in a worker thread.
+def count_rows(source: EventSource, query: Query) -> int:
+    """Return the number of rows matching a query. Call this in a worker thread.
 
     Raises:
         ExportError: The source cannot be read, or a regular expression is invalid or too slow.
     """
-    with _open_source(source, Query()) as reader:
-        return list(map(reader.count, queries))
+    with _open_source(source, query) as reader:
+        return reader.count(query)
 
 
 def write_export(path: Path, source: EventSource, request: ExportRequest, *, progress: Progress) -> ExportResult:

@@ -22,13 +22,13 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.export.markdown import TABLE_HEAD, markdown_line
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_filter import EventFilter, TimeWindow
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.text.formatting import TimeStyle, count_text, size_text
+from helios_desktop.core.text.formatting import TimeStyle, size_text
 from helios_desktop.core.timeline.filter_syntax import parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind, event_row
 from helios_desktop.core.timeline.timeline import Timeline
@@ -36,7 +36,8 @@ from helios_desktop.qt.navigation.navigator import Navigator
 from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import MAX_COPIED, ExportDialog
-from helios_desktop.qt.widgets.base_save_dialog import default_path
+from helios_desktop.qt.timeline.export_files import default_path
+from helios_desktop.qt.timeline.export_ranges import export_ranges
 from helios_protocol.messages import PeerChange, ServerError
 from tests.core.timeline.streams import play_stream
 from tests.support.fakes import FakeCluster, strict_tasks
@@ -69,7 +70,7 @@ def open_dialog(
 ) -> ExportDialog:
     view = ViewContext(Navigator(), DARK, TimeStyle.UTC, settings)
     show(view, source)
-    dialog = ExportDialog(view, strict_tasks(), query)
+    dialog = ExportDialog(view, strict_tasks(), query, export_ranges(view, query, TimeWindow(AT_NS)))
     qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
     dialog.open()
     return dialog
@@ -120,7 +121,7 @@ async def test_utc_option_with_daylight_saving(qtbot: QtBot, monitor: Monitor) -
     await wait_for_tasks()
 
 
-async def test_preview_follows_scope_and_format(qtbot: QtBot, monitor: Monitor) -> None:
+async def test_preview_follows_options_and_format(qtbot: QtBot, monitor: Monitor) -> None:
     dialog = open_dialog(qtbot, monitor)
 
     # The default is CSV, limited to the timeline's query.
@@ -137,26 +138,26 @@ async def test_preview_follows_scope_and_format(qtbot: QtBot, monitor: Monitor) 
     assert dialog.size_note.text().startswith("2 rows, about ")
     assert not dialog.is_utc.isVisible(), "local time is UTC"
 
-    # Widen the scope to everything recorded.
-    user.click(dialog.scopes[1])
+    user.click(dialog.applies_filter)
+    user.click(dialog.includes_all)
     await until(lambda: len(preview_of(dialog).splitlines()) == 6)
 
-    user.click(dialog.formats.buttons[Format.EVENTS])
+    # JSON Lines and Log have no button.
+    user.fill(dialog.path, "a.jsonl")
+    assert dialog.formats.value == ""
+    assert dialog.format_note.text().startswith("JSON Lines: ")
     assert dialog.size_note.text() == "", "the size of the previous format no longer applies"
     await until(lambda: preview_of(dialog).startswith('{"type":"start"'))
     assert dialog.preview_note.text() == "first 5 of 5 rows"
     assert dialog.size_note.text() == f"5 rows, about {size_text(len(preview_of(dialog)) + 1)}"
 
-    user.click(dialog.formats.buttons[Format.LOG])
+    user.fill(dialog.path, "a.log")
     await until(lambda: preview_of(dialog).startswith("2023/11/14 22:13:20 {"))
 
-    user.click(dialog.formats.buttons[Format.FRAMES])
-    await until(lambda: preview_of(dialog).startswith('{"received_at":"2023-11-14T22:13:20'))
+    user.click(dialog.formats.buttons[Format.JSON])
+    assert dialog.path.text() == "a.json"
     assert not dialog.is_utc.isEnabled()
     assert dialog.is_utc.toolTip() == "This format always uses UTC"
-    assert dialog.preview_note.text() == ""
-    assert dialog.size_note.text() == ""
-    assert Format.FRAMES.description[1:] in dialog.format_note.text()
 
     # Typing a suffix also selects the format.
     user.fill(dialog.path, "a.csv")
@@ -168,7 +169,7 @@ async def test_default_file_name(qtbot: QtBot, monitor: Monitor) -> None:
     """The name starts with the cluster's name and ends with the format's suffix."""
     dialog = open_dialog(qtbot, monitor)
 
-    for file_format in (Format.EVENTS, Format.CSV):
+    for file_format in (Format.JSON, Format.CSV):
         user.click(dialog.formats.buttons[file_format])
         assert Path(dialog.path.text()).name.startswith("Demo-one-2023-11-1")
         assert dialog.path.text().endswith(file_format.suffix)
@@ -188,7 +189,6 @@ async def test_copy_to_clipboard(qtbot: QtBot, monitor: Monitor) -> None:
 
 async def test_export_matching_events(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
     dialog = open_dialog(qtbot, monitor)
-    user.click(dialog.formats.buttons[Format.EVENTS])
     path = tmp_path / "out.jsonl"
     dialog.path.setText(str(path))
     await until(dialog.save_button.isEnabled)
@@ -207,7 +207,8 @@ async def test_export_matching_events(qtbot: QtBot, monitor: Monitor, tmp_path: 
 
 async def test_export_everything_recorded(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
     dialog = open_dialog(qtbot, monitor)
-    user.click(dialog.scopes[1])
+    user.click(dialog.applies_filter)
+    user.click(dialog.includes_all)
     dialog.path.setText(str(tmp_path / "out.csv"))
 
     user.click(dialog.save_button)
@@ -219,8 +220,7 @@ async def test_export_everything_recorded(qtbot: QtBot, monitor: Monitor, tmp_pa
 @pytest.mark.slow
 async def test_replay_exports_whole_recording(qtbot: QtBot, replay: Replay, tmp_path: Path) -> None:
     dialog = open_dialog(qtbot, replay, Query(filter=parse_filter("type:leader_change")))
-    user.click(dialog.formats.buttons[Format.EVENTS])
-    await until(lambda: dialog.counts[0].text() == "2 rows")
+    await until(lambda: dialog.size_note.text().startswith("2 rows"))
     path = tmp_path / "out.jsonl"
     dialog.path.setText(str(path))
 
@@ -231,22 +231,6 @@ async def test_replay_exports_whole_recording(qtbot: QtBot, replay: Replay, tmp_
     assert [record["data"]["new_leader"] for record in records] == ["node1", "node2"]
     assert meta["cluster"] == "Test"
     assert meta["exported_at"] > meta["range"]["to"], "expected the current time, not the replay position"
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("scope", "count"), [(0, 1), (1, 61)])
-async def test_raw_export_respects_scope(qtbot: QtBot, replay: Replay, tmp_path: Path, scope: int, count: int) -> None:
-    dialog = open_dialog(qtbot, replay, Query())
-    user.click(dialog.formats.buttons[Format.FRAMES])
-    user.click(dialog.scopes[scope])
-    path = tmp_path / "out.jsonl"
-    dialog.path.setText(str(path))
-    written_spy = QSignalSpy(dialog.written)
-
-    user.click(dialog.save_button)
-    await wait_for_tasks()
-
-    assert written_spy.at(0)[0] == f"Exported {count_text(count, 'raw message')} to {path}"
 
 
 async def test_result_warns_of_a_gap(qtbot: QtBot, live: FakeCluster, tmp_path: Path) -> None:
@@ -346,7 +330,7 @@ async def test_empty_result_disables_buttons(qtbot: QtBot, monitor: Monitor) -> 
     assert not dialog.copy.isEnabled()
     assert dialog.size_note.text() == ""
 
-    user.click(dialog.scopes[-1])
+    user.click(dialog.applies_filter)
     assert dialog.save_button.isEnabled()
     await wait_for_tasks()
 
@@ -371,7 +355,7 @@ async def test_deleted_recording_shows_error(qtbot: QtBot, replay: Replay) -> No
 
     replay.recording_path.unlink()
     user.click(dialog.copy)
-    user.click(dialog.scopes[-1])
+    user.click(dialog.includes_all)
     await wait_for_tasks()
 
     assert replay.recording_path.name in dialog.message.text()
@@ -382,18 +366,18 @@ async def test_deleted_recording_shows_error(qtbot: QtBot, replay: Replay) -> No
 @pytest.mark.parametrize(
     ("query", "text"),
     [
-        (Query(filter=EventFilter(since_ns=AT_NS)), "The timeline, since 22:13:20"),
-        (
-            Query(ALL_KINDS - {RowKind.STEPS}, EventFilter(text="x" * 31, until_ns=AT_NS)),
-            f"The timeline and periodic messages with “{'x' * 30}…”, until 22:13:20",
-        ),
+        (Query(filter=EventFilter(since_ns=AT_NS - NS)), "since 22:13:19"),
+        (Query(filter=EventFilter(text="added", until_ns=AT_NS)), "until 22:13:20"),
+        (Query(filter=EventFilter(since_ns=AT_NS - NS, until_ns=AT_NS)), "22:13:19 to 22:13:20"),
     ],
 )
-async def test_scope_label_for_open_ended_range(qtbot: QtBot, monitor: Monitor, query: Query, text: str) -> None:
+async def test_typed_range_is_the_default(qtbot: QtBot, monitor: Monitor, query: Query, text: str) -> None:
     dialog = open_dialog(qtbot, monitor, query)
     await wait_for_tasks()
 
-    assert dialog.scopes[0].text() == text
+    assert dialog.query == query
+    assert dialog.ranges.checkedButton().accessibleDescription() == text
+    assert dialog.applies_filter.isVisible() is bool(query.filter.text)
 
 
 async def test_close_cancels_tasks(qtbot: QtBot, replay: Replay, tmp_path: Path) -> None:
@@ -406,17 +390,40 @@ async def test_close_cancels_tasks(qtbot: QtBot, replay: Replay, tmp_path: Path)
     assert preview_of(dialog) == ""
 
 
-async def test_scope_labels_and_counts(qtbot: QtBot, monitor: Monitor) -> None:
+async def test_range_and_options_are_independent(qtbot: QtBot, monitor: Monitor) -> None:
     event_filter = EventFilter(text="added", since_ns=AT_NS - NS, until_ns=AT_NS + NS)
 
     dialog = open_dialog(qtbot, monitor, Query(frozenset({RowKind.MEMBERSHIP, RowKind.ELECTIONS}), event_filter))
     await wait_for_tasks()
 
-    assert [(scope.text(), count.text()) for scope, count in zip(dialog.scopes, dialog.counts, strict=True)] == [
-        ("Elections and membership with “added”, 22:13:19 to 22:13:21", "1 row"),
-        ("Elections and membership with “added”, in the whole recording", "2 rows"),
-        ("All time, with periodic messages and minor events", "5 rows"),
-    ]
+    assert dialog.applies_filter.text() == "Apply filter: elections, membership, “added”"
+    assert dialog.size_note.text().startswith("1 row,")
+
+    for choice, count in ((dialog.ranges.button(0), 2), (dialog.applies_filter, 3), (dialog.includes_all, 5)):
+        user.click(choice)
+        await wait_for_tasks()
+        assert dialog.size_note.text().startswith(f"{count} rows")
+
+
+async def test_all_messages_add_to_the_chips(qtbot: QtBot, monitor: Monitor) -> None:
+    dialog = open_dialog(qtbot, monitor)
+
+    user.click(dialog.includes_all)
+    await wait_for_tasks()
+
+    assert dialog.query.kinds == {RowKind.MEMBERSHIP, RowKind.PERIODIC, RowKind.STEPS}
+
+
+@pytest.mark.parametrize("name", ["frames", "events", "log"])
+async def test_stored_format_without_a_button(qtbot: QtBot, monitor: Monitor, tmp_path: Path, name: str) -> None:
+    settings = QSettings(str(tmp_path / "window.ini"), QSettings.Format.IniFormat)
+    settings.setValue("export/format", name)
+
+    dialog = open_dialog(qtbot, monitor, settings=settings)
+    await wait_for_tasks()
+
+    assert dialog.formats.value == Format.CSV
+    assert dialog.path.text().endswith(".csv")
 
 
 @pytest.mark.slow
@@ -426,7 +433,7 @@ async def test_typed_name_is_kept(qtbot: QtBot, monitor: Monitor, file_name: str
     user.fill(dialog.path, file_name)
     assert dialog.format is Format.CSV
 
-    for choice in (dialog.scopes[-1], dialog.formats.buttons[Format.MARKDOWN]):
+    for choice in (dialog.includes_all, dialog.formats.buttons[Format.MARKDOWN]):
         user.click(choice)
 
     assert dialog.path.text() == file_name
@@ -528,7 +535,6 @@ async def test_markdown_counts_grouped_rows(qtbot: QtBot, live: FakeCluster, tmp
 
         user.click(dialog.formats.buttons[Format.MARKDOWN])
         await wait_for_tasks()
-        assert dialog.counts[0].text() == "24 ungrouped"
         assert dialog.size_note.text().partition(",")[0] == "12 rows"
 
         await save(dialog, tmp_path / "rows.md")

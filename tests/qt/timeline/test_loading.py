@@ -173,8 +173,25 @@ async def test_graph_length_limits_only_its_export_scope(driver: PanelDriver) ->
     dialog = driver.panel.open_export()
     assert dialog is not None
     assert dialog.query == driver.panel.query
-    next(scope for scope in dialog.scopes if "graphs' range" in scope.text()).click()
+    click(next(button for button in dialog.ranges.buttons() if button.text() == "Visible range"))
     assert dialog.query.filter.since_ns == driver.view.end_ns - 2 * NS
+    dialog.reject()
+
+
+async def test_export_of_a_paused_view_ends_at_the_pause(driver: PanelDriver) -> None:
+    await driver.report_errors(range(2))
+    driver.view.navigator.select_time(driver.view.end_ns)
+    await driver.report_errors(range(2, 6))
+
+    dialog = driver.panel.open_export()
+    assert dialog is not None
+    await until(dialog.size_note.text)
+    assert dialog.size_note.text().startswith(f"{len(driver.panel.page.rows)} row")
+    paused_size = dialog.size_note.text()
+
+    click(dialog.ranges.button(0))
+    await until(dialog.size_note.text)
+    assert dialog.size_note.text() != paused_size
     dialog.reject()
 
 

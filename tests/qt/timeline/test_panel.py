@@ -468,10 +468,10 @@ async def test_export_offers_selected_rows(driver: WindowDriver) -> None:
 
     dialog = driver.panel.open_export()
     assert dialog is not None
-    assert dialog.scopes[0].isChecked()
-    assert dialog.scopes[1].text() == "Selected rows"
+    assert dialog.range.selection is None
 
-    user.click(dialog.scopes[1])
+    user.click(dialog.ranges.buttons()[-1])
+    assert dialog.range.label == "Selected rows"
     await until(lambda: dialog.size_note.text().startswith("2 rows"))
     _header, first, second = dialog.preview.toPlainText().splitlines()
     assert first.endswith("disk full")

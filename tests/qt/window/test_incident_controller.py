@@ -12,7 +12,7 @@ from PySide6.QtWidgets import QApplication
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.qt.playback.save_dialog import SaveDialog
+from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Heal, Partition, Stop
 from tests.support.fakes import NS, START_S, FakeCluster
@@ -333,8 +333,8 @@ async def test_report_covers_incident_not_zoom(window: MainWindow, recorded: Fak
     window.view.navigator.open_incident(incident, incident.worst_ns)
     assert window.panels.charts.range.selected is not None
     choose_action(window.commands["recording.report"])
-    dialog = await wait_for_child(window, SaveDialog)
-    assert [button.text() for button in dialog.spans.buttons() if button.isChecked()] == ["Around this incident"]
+    dialog = await wait_for_child(window, ExportDialog)
+    assert dialog.range.label == "This incident"
     dialog.reject()
 
 

@@ -6,11 +6,10 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from PySide6.QtWidgets import QLabel
 
 from helios_desktop.core.recordings.loader import RecordingLoader
 from helios_desktop.core.recordings.replay import Replay
-from helios_desktop.qt.playback.save_dialog import SaveDialog
+from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.fixtures.journals.hostile import make
 from tests.support.qt.user import choose_action
@@ -62,8 +61,8 @@ async def test_report_range_matches_cli(window: MainWindow, show: Open, tmp_path
     path = make(tmp_path / "a.helios")
     await show(path)
     choose_action(window.commands["recording.report"])
-    (dialog,) = window.findChildren(SaveDialog)
-    assert [button.text() for button in dialog.spans.buttons() if button.isChecked()] == ["All time"]
+    (dialog,) = window.findChildren(ExportDialog)
+    assert dialog.range.label == "All time"
     target = tmp_path / "window.html"
     dialog.path.setText(str(target))
     dialog.start()
@@ -75,11 +74,10 @@ async def test_report_range_matches_cli(window: MainWindow, show: Open, tmp_path
 
 
 @pytest.mark.slow
-async def test_last_minutes_of_an_opened_recording_end_with_it(window: MainWindow, show: Open, tmp_path: Path) -> None:
+async def test_selected_time_does_not_cut_a_recording(window: MainWindow, show: Open, tmp_path: Path) -> None:
     replay = await show(make(tmp_path / "a.helios"))
     window.view.navigator.select_time(replay.first_ns)
     window.commands["recording.save"].trigger()
-    (dialog,) = window.findChildren(SaveDialog)
-    untils = {label.text() for label in dialog.findChildren(QLabel) if label.text().startswith("until ")}
-    assert untils == {"until 2024-01-15 10:31:00 UTC+00:00"}
+    (dialog,) = window.findChildren(ExportDialog)
+    assert dialog.range.label == "All time"
     dialog.reject()

@@ -43,8 +43,8 @@ async def appearance(window: MainWindow) -> dict[str, object]:
     await until(lambda: not ensure_drawn(charts).is_loading)
     dialog = timeline.open_export()
     assert dialog is not None
-    await until(lambda: dialog.preview.toPlainText() and dialog.counts[0].text())
-    export = dialog.preview.toPlainText(), dialog.counts[0].text()
+    await until(dialog.preview.toPlainText)
+    export = dialog.preview.toPlainText(), dialog.size_note.text()
     dialog.reject()
     return {
         "headline": (panels.header.headline, panels.header.pause.text()),

@@ -32,7 +32,6 @@ from helios_desktop.qt.inspector.side_panel import SidePanel
 from helios_desktop.qt.navigation.state import SidePage
 from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.playback.notes_dialog import NotesDialog
-from helios_desktop.qt.playback.save_dialog import SaveDialog
 from helios_desktop.qt.settings.settings_dialog import SettingsDialog
 from helios_desktop.qt.start_page.page import StartPage
 from helios_desktop.qt.status.header import Header
@@ -278,8 +277,8 @@ SHOWN: Final = (
     Panel(DIALOGS, "Documentation", DocsDialog, _opened("help.docs", DocsDialog), frozenset({"live"})),
     Panel(DIALOGS, "Notes", NotesDialog, _opened("notes.list", NotesDialog), SOME | {"loading"}),
     Panel(DIALOGS, "Note", NoteDialog, _opened("notes.bookmark", NoteDialog), SOME),
-    Panel(DIALOGS, "Save a recording", SaveDialog, _opened("recording.save", SaveDialog), SOME),
-    Panel(DIALOGS, "Incident report", SaveDialog, _opened("recording.report", SaveDialog), frozenset({"live"})),
+    Panel(DIALOGS, "Save a recording", ExportDialog, _opened("recording.save", ExportDialog), SOME),
+    Panel(DIALOGS, "Incident report", ExportDialog, _opened("recording.report", ExportDialog), frozenset({"live"})),
     Panel(DIALOGS, "Export", ExportDialog, _export, SOME),
     Panel(DIALOGS, "Threshold", ThresholdDialog, _threshold, frozenset({"live"})),
     Panel(DIALOGS, "Time range", RangeDialog, _opened("graphs.range", RangeDialog), frozenset({"live"})),

@@ -13,18 +13,22 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QFileDialog
 from shiboken6 import isValid
 
+from helios_desktop.core.export.formats import Format
 from helios_desktop.core.journal.files import CancelledError
 from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.event_filter import TimeWindow
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.recordings.saving import estimate_size
 from helios_desktop.core.system.atomic_file import ExportCancelled
 from helios_desktop.core.system.threads import is_cancelled
-from helios_desktop.core.text.formatting import TimeStyle, date_time_text
+from helios_desktop.core.text.formatting import time_text
+from helios_desktop.core.timeline.row import Query, RowKind
 from helios_desktop.core.timeline.timeline import read_timeline
-from helios_desktop.qt.playback.save_dialog import SaveDialog, save_report, time_span_options
 from helios_desktop.qt.start_page.rows import recent_recordings
-from helios_desktop.qt.timeline.panel import TimelinePanel
+from helios_desktop.qt.timeline.export_dialog import ExportDialog
+from helios_desktop.qt.timeline.export_files import OFFERED_FORMATS, RECORDING, save_report
+from helios_desktop.qt.timeline.export_ranges import ExportRange, export_ranges
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, FakeCluster
 from tests.support.qt.fakes import show
@@ -37,15 +41,15 @@ from tests.support.timelines import rows_of
 from tests.support.waiting import until
 
 
-def chosen_in(dialog: SaveDialog) -> str:
-    return next(button.text() for button in dialog.spans.buttons() if button.isChecked())
+def chosen_in(dialog: ExportDialog) -> str:
+    return next(button.text() for button in dialog.ranges.buttons() if button.isChecked())
 
 
-def dialog_of(window: MainWindow) -> SaveDialog:
-    return next(dialog for dialog in window.findChildren(SaveDialog) if dialog.isVisible())
+def dialog_of(window: MainWindow) -> ExportDialog:
+    return next(dialog for dialog in window.findChildren(ExportDialog) if dialog.isVisible())
 
 
-def start_writing(window: MainWindow, command: str, path: Path) -> SaveDialog:
+def start_writing(window: MainWindow, command: str, path: Path) -> ExportDialog:
     choose_action(window.commands[command])
     dialog = dialog_of(window)
     dialog.path.setText(str(path))
@@ -54,12 +58,13 @@ def start_writing(window: MainWindow, command: str, path: Path) -> SaveDialog:
 
 
 @pytest.mark.slow
-async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
+async def test_saved_recording_opens(
     window: MainWindow, settings: QSettings, fake: FakeCluster, tmp_path: Path
 ) -> None:
     press(window, "Ctrl+S")
     dialog = dialog_of(window)
-    assert chosen_in(dialog) == "Last 30 minutes"
+    assert chosen_in(dialog) == "All time"
+    await until(lambda: dialog.size_note.text().startswith("About "))
     assert dialog.path.text().endswith(".helios")
     target = tmp_path / "saved.helios"
     dialog.path.setText(str(target))
@@ -68,6 +73,8 @@ async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
     await until(lambda: window.panels.banner.text.startswith("Saved "))
     assert not window.panels.banner.open_file.isVisible()
     assert [recording.path for recording in recent_recordings(settings)] == [target]
+    assert settings.value("export/format") is None, "Ctrl+S does not change the format that Export… suggests"
+    assert estimate_size(tmp_path / "demo.journal", TimeWindow()) == pytest.approx(target.stat().st_size, rel=0.5)
     replay = await open_replay(target, fake.monitor.config)
     window.view.navigator.open_file(replay)
     assert "[DEMO RECORDING]" in window.windowTitle()
@@ -93,11 +100,30 @@ async def test_open_dialog_starts_in_save_directory(window: MainWindow, tmp_path
     assert await folder_to_open() == other
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("command", ["recording.save", "recording.report"])
-async def test_range_of_the_graphs_is_offered(window: MainWindow, command: str) -> None:
-    choose_action(window.commands[command])
-    assert any("of the graphs" in button.text() for button in dialog_of(window).spans.buttons())
+async def test_format_changes_neither_range_nor_layout(window: MainWindow) -> None:
+    window.panels.timeline.header.chips.choose(RowKind.ELECTIONS)
+    press(window, "Ctrl+E")
+    dialog = dialog_of(window)
+    click(dialog.ranges.button(1))
+    await until(dialog.preview.toPlainText)
+    layout = dialog.size(), dialog.path.geometry()
+    assert [button.text() for button in dialog.formats.buttons.values()] == [
+        "CSV",
+        "JSON",
+        "Markdown",
+        "HTML report",
+        "Recording",
+    ]
+
+    for name, file_format in OFFERED_FORMATS.items():
+        click(dialog.formats.buttons[name])
+        QApplication.sendPostedEvents(None, QEvent.Type.LayoutRequest)
+        assert chosen_in(dialog) == "Visible range"
+        assert dialog.path.text().endswith(file_format.suffix)
+        assert (dialog.size(), dialog.path.geometry()) == layout
+        for widget in (dialog.applies_filter, dialog.includes_all, dialog.preview, dialog.copy):
+            assert widget.isVisible() is isinstance(file_format, Format)
+    dialog.reject()
 
 
 @pytest.mark.slow
@@ -106,7 +132,7 @@ async def test_selected_range_is_the_default(window: MainWindow, fake: FakeClust
     range_ns = ensure_drawn(window.panels.charts).visible_ns()
     choose_action(window.commands["recording.save"])
     dialog = dialog_of(window)
-    assert chosen_in(dialog) == "Selected range"
+    assert chosen_in(dialog) == "Visible range"
     dialog.path.setText(str(tmp_path / "part.helios"))
     dialog.start()
     await until(lambda: not dialog.is_writing)
@@ -124,7 +150,7 @@ async def test_a_report_is_one_page(window: MainWindow, tmp_path: Path) -> None:
     start_writing(window, "recording.report", tmp_path / "report.html")
     await until(lambda: window.panels.banner.text.startswith("Report saved"))
     assert (tmp_path / "report.html").read_bytes().lower().startswith(b"<!doctype html>")
-    assert not any(child.isVisible() for child in window.findChildren(SaveDialog))
+    assert not any(child.isVisible() for child in window.findChildren(ExportDialog))
     click(window.panels.banner.dismiss)
     assert "Report saved" not in window.panels.banner.text
 
@@ -139,7 +165,7 @@ async def test_cancel_stops_saving_and_leaves_no_file(
             pass
         raise CancelledError
 
-    monkeypatch.setattr("helios_desktop.qt.playback.save_dialog.save", slow_save)
+    monkeypatch.setattr("helios_desktop.qt.timeline.export_files.save", slow_save)
     dialog = start_writing(window, "recording.save", tmp_path / "x.helios")
     await asyncio.sleep(0)
     assert not dialog.save_button.isEnabled()
@@ -149,7 +175,7 @@ async def test_cancel_stops_saving_and_leaves_no_file(
     await until(lambda: not dialog.is_writing)
     assert dialog.message.text() == "Cancelled; no file was written."
     click(dialog.cancel)
-    assert not any(child.isVisible() for child in window.findChildren(SaveDialog))
+    assert not any(child.isVisible() for child in window.findChildren(ExportDialog))
 
 
 @pytest.mark.slow
@@ -164,7 +190,7 @@ async def test_a_window_that_closes_ends_its_export_first(
         finished_paths.append(path)
         raise ExportCancelled
 
-    monkeypatch.setattr("helios_desktop.qt.timeline.export_dialog.write_export", slow_export)
+    monkeypatch.setattr("helios_desktop.qt.timeline.export_files.write_export", slow_export)
     dialog = window.panels.timeline.open_export()
     assert dialog is not None
     dialog.path.setText(str(tmp_path / "x.jsonl"))
@@ -195,25 +221,12 @@ async def test_journal_cannot_be_overwritten(window: MainWindow, fake: FakeClust
 async def test_saving_needs_a_recording(window: MainWindow) -> None:
     show(window.view, FakeCluster().monitor)
     assert not any(window.commands[name].isEnabled() for name in ("recording.save", "recording.report", "notes.list"))
-    next(action for action in window.commands if action.id == "recording.save").run()
-    assert "Nothing to save" in window.panels.banner.text
-
-
-def test_time_ranges_show_their_end() -> None:
-    now_ns = 1_700_000_000 * NS
-    default_options = time_span_options(now_ns, None, None, TimeStyle.UTC)
-    assert [choice.text for choice in default_options] == [
-        "Last 5 minutes",
-        "Last 30 minutes",
-        "All time",
-    ]
-    assert default_options[0].span == (now_ns - 300 * NS, now_ns + 1)
-    assert default_options[0].detail == "until 2023-11-14 22:13:20 UTC"
-    view = (now_ns - 60 * NS, now_ns)
-    range_ns = (now_ns - 30 * NS, now_ns - 10 * NS)
-    all_options = time_span_options(now_ns, range_ns, view, TimeStyle.RELATIVE)
-    assert [choice.span for choice in all_options if choice.is_default] == [range_ns]
-    assert view in [choice.span for choice in all_options]
+    press(window, "Ctrl+E")
+    dialog = dialog_of(window)
+    click(dialog.formats.buttons[RECORDING.value])
+    assert dialog.format_note.text().startswith("Nothing is recorded")
+    assert not dialog.save_button.isEnabled()
+    dialog.reject()
 
 
 @pytest.mark.slow
@@ -227,7 +240,7 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
     await until(lambda: window.view.description is not None)
     choose_action(window.commands["recording.report"])
     dialog = dialog_of(window)
-    assert chosen_in(dialog) == "Around this incident"
+    assert chosen_in(dialog) == "This incident"
     dialog.path.setText(str(tmp_path / "report.html"))
     dialog.start()
     banner = window.panels.banner
@@ -236,10 +249,6 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
     click(banner.open_file)
     assert [url.toLocalFile() for url in urls] == [str(tmp_path / "report.html")]
     assert banner.text.startswith("Cannot open ")
-    export = window.findChildren(TimelinePanel)[0].open_export()
-    assert export is not None
-    assert export.scopes[0].text().startswith("The timeline")
-    export.reject()
 
 
 @pytest.mark.slow
@@ -271,10 +280,14 @@ async def test_dialog_that_writes_does_not_cancel_a_logout(
 
 
 @pytest.mark.slow
-async def test_report_proposes_the_last_incident(window: MainWindow) -> None:
+async def test_report_offers_the_last_incident(window: MainWindow) -> None:
     await until(lambda: bool(window.view.periods))
     choose_action(window.commands["recording.report"])
-    assert chosen_in(dialog_of(window)) == "Around the last incident"
+    assert [button.text() for button in dialog_of(window).ranges.buttons()] == [
+        "All time",
+        "Visible range",
+        "Last incident",
+    ]
 
 
 @pytest.mark.slow
@@ -287,11 +300,11 @@ async def test_range_around_an_incident_does_not_end_in_the_future(window: MainW
     assert view.description.range_ns[1] > view.end_ns + NS
 
     choose_action(window.commands["recording.report"])
-    detail = dialog_of(window).spans.buttons()[0].accessibleDescription()
-    assert f"to {date_time_text(view.end_ns, TimeStyle.UTC)}" in detail
+    detail = dialog_of(window).ranges.checkedButton().accessibleDescription()
+    assert f"to {time_text(view.end_ns, view.times)}" in detail
 
 
-def test_report_is_about_the_chosen_spike(tmp_path: Path) -> None:
+async def test_report_is_about_the_chosen_spike(window: MainWindow, fake: FakeCluster, tmp_path: Path) -> None:
     driver = SpecDriver()
     for latency_ms in [*[2.5] * 6, 900, 900, *[2.5] * 3, 80, 80, *[2.5] * 3]:
         driver.frame(GATEWAY, "latency", latency_example(latency_ms))
@@ -299,11 +312,13 @@ def test_report_is_about_the_chosen_spike(tmp_path: Path) -> None:
     source = record(tmp_path / "spikes.helios", driver.observations)
     with JournalReader(source) as reader:
         _higher, lower = sorted((row for row in rows_of(read_timeline(reader)) if row.spike), key=attrgetter("at_ns"))
-    options = time_span_options(driver.now_ns, None, None, TimeStyle.UTC, spike=lower)
+    window.view.navigator.open_file(await open_replay(source, fake.monitor.config))
+    window.view.navigator.open_row(lower)
+    ranges, default = export_ranges(window.view, Query(), TimeWindow())
 
-    def title(span: RangeNs | None) -> str:
-        save_report(None, options, source, span, tmp_path / "report.html", lambda _done: None)
+    def title(time_range: ExportRange) -> str:
+        save_report(source, time_range, None, tmp_path / "report.html", lambda _done: None)
         return read_page((tmp_path / "report.html").read_text("utf-8")).one("h1").text
 
-    assert "rose to 80 ms" in title(options[0].span)
-    assert "rose to 900 ms" in title(None)
+    assert "rose to 80 ms" in title(default)
+    assert "rose to 900 ms" in title(ranges[0])
