@@ -300,7 +300,7 @@ async def test_range_around_an_incident_does_not_end_in_the_future(window: MainW
     assert view.description.range_ns[1] > view.end_ns + NS
 
     choose_action(window.commands["recording.report"])
-    detail = dialog_of(window).ranges.checkedButton().accessibleDescription()
+    detail = dialog_of(window).ranges.buttons()[-1].accessibleDescription()
     assert f"to {time_text(view.end_ns, view.times)}" in detail
 
 

@@ -376,7 +376,7 @@ async def test_typed_range_is_the_default(qtbot: QtBot, monitor: Monitor, query:
     await wait_for_tasks()
 
     assert dialog.query == query
-    assert dialog.ranges.checkedButton().accessibleDescription() == text
+    assert dialog.ranges.buttons()[-1].accessibleDescription() == text
     assert dialog.applies_filter.isVisible() is bool(query.filter.text)
 
 
