@@ -16,7 +16,7 @@ from helios_desktop.core.text.sentences import plural
 from helios_system.compat import join_command
 
 
-def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> TimeWindow:
+def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None, *, is_quiet: bool = False) -> TimeWindow:
     """Resolve `bounds` to absolute timestamps within the recording.
 
     Raises:
@@ -34,7 +34,7 @@ def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> TimeWin
         raise CommandError(ExitCode.FAILURE, f"{path} is empty.")
     try:
         since_ns, until_ns = (
-            None if time is None else resolve_and_report(time, first_ns, last_ns, zone)
+            None if time is None else resolve_and_report(time, first_ns, last_ns, zone, is_quiet=is_quiet)
             for time in (bounds.since, bounds.until)
         )
     except TimeParseError as error:

@@ -54,23 +54,26 @@ def instant(text: str) -> Instant:
         raise click.BadParameter(str(error)) from None
 
 
-def resolve_and_report(given: Instant, first_ns: int, last_ns: int, zone: tzinfo | None) -> int:
+def resolve_and_report(
+    given: Instant, first_ns: int, last_ns: int, zone: tzinfo | None, *, is_quiet: bool = False
+) -> int:
     """Convert a parsed time to an absolute timestamp, for a recording from `first_ns` to `last_ns`.
 
-    If the user gave no time zone, report the assumed date and zone on stderr.
+    If the user gave no time zone, report the assumed date and zone on stderr, unless `is_quiet` is set.
     """
     at_ns = resolve(given, first_ns, last_ns, zone)
-    if isinstance(given, DateAndTime) or (isinstance(given, TimeOfDay) and given.zone is None):
+    is_assumed = isinstance(given, DateAndTime) or (isinstance(given, TimeOfDay) and given.zone is None)
+    if is_assumed and not is_quiet:
         name = "local time" if zone is None else zone
         print_message(sys.stderr, f"reading {time_text(at_ns, zone)} as {name}: {log_time_text(at_ns, zone)}")
     return at_ns
 
 
-def resolve_past_time(since: Instant, zone: tzinfo | None = None) -> int:
+def resolve_past_time(since: Instant, zone: tzinfo | None = None, *, is_quiet: bool = False) -> int:
     """Resolve a time relative to now. Raises `click.UsageError` if it is invalid or in the future."""
     now_ns = time.time_ns()
     try:
-        since_ns = resolve_and_report(since, now_ns - DAY_NS + 1, now_ns, zone)
+        since_ns = resolve_and_report(since, now_ns - DAY_NS + 1, now_ns, zone, is_quiet=is_quiet)
     except TimeParseError as error:
         raise click.UsageError(str(error)) from None
     if since_ns >= now_ns:

@@ -29,9 +29,9 @@ from helios_desktop.core.export.exporter import ExportRequest, ExportResult, wri
 from helios_desktop.core.export.formats import FORMATS, Format, format_of
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
-from helios_desktop.core.model.event_types import PERIODIC_OMITTED_NOTICE
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.system.threads import Progress
+from helios_desktop.core.text.formatting import log_time_text
 from helios_desktop.core.text.sentences import names_text, plural
 from helios_desktop.core.timeline.filter_syntax import FilterTextError, parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
@@ -114,7 +114,7 @@ def _filter_of(part: ExportedPart, options: ExportOptions) -> EventFilter:
 
     `--type`, `--since` and `--until` take precedence over the equivalent terms in `--text`.
     """
-    times = resolve_range(part.path, part.bounds, options.zone)
+    times = resolve_range(part.path, part.bounds, options.zone, is_quiet=True)
     with opened(part.path) as reader:
         data_ns = reader.span_ns() or (0, 0)
     try:
@@ -173,7 +173,7 @@ async def command(*, source: ResolvedSource, file_format: str | None, bounds: Ti
       helios-desktop export node1:8080 --user admin --for 10m --out live.json
     """  # noqa: D301 - the backspace stops Click from rewrapping the examples
     chosen = _choose_format(file_format, values["path"])
-    source, bounds = source.with_history(bounds, values["for_s"], values["zone"])
+    source, bounds = source.with_history(bounds, values["for_s"], values["zone"], is_quiet=True)
     options = ExportOptions(bounds=bounds, **values)
     async with open_source(source, options) as origin:
         return await export(origin, options, chosen, now_ns=make_clock(), err=sys.stderr)
@@ -225,11 +225,19 @@ async def export(
             exported = await run_job(partial(write, part, target), "writing", err=err)
     if exported.warning:
         print_message(err, exported.warning)
-    if is_default and not options.has_periodic:
-        print_message(err, f"{PERIODIC_OMITTED_NOTICE} To include them, add --periodic.")
-    if target == options.path:
-        print_message(err, f"{plural(exported.count, 'row')} in {options.path}")
+    print_message(err, _result_text(exported, options, lacks_periodic=is_default and not options.has_periodic))
     return part.code
+
+
+def _result_text(exported: ExportResult, options: ExportOptions, *, lacks_periodic: bool) -> str:
+    """Describe an export in one line. Its range shows how the times were read, and where the data ends."""
+    text = plural(exported.count, "row")
+    if options.path != shared.STANDARD_OUTPUT:
+        text += f" in {options.path}"
+    if exported.span_ns is not None:
+        since, until = (log_time_text(at_ns, options.zone) for at_ns in exported.span_ns)
+        text += f", from {since} to {until}"
+    return f"{text} (add --periodic for status and latency messages)" if lacks_periodic else text
 
 
 @contextmanager
@@ -257,8 +265,8 @@ def output_file(path: Path) -> Iterator[Path]:
 async def recorded_part(source: Path | LiveCluster, options: ExportOptions, err: TextIO) -> AsyncIterator[ExportedPart]:
     """Yield the recording and time range to export. Raises `CommandError`.
 
-    A live cluster is first recorded to a temporary file, and a summary is printed on exit. Ctrl-C stops recording
-    early and exports the data collected so far. A second Ctrl-C cancels the command.
+    A live cluster is first recorded to a temporary file. Ctrl-C stops recording early and exports the data collected
+    so far. A second Ctrl-C cancels the command.
     """
     warn_of_unknown_types(options.types, err, is_live=isinstance(source, LiveCluster))
     if isinstance(source, Path):
@@ -277,6 +285,5 @@ async def recorded_part(source: Path | LiveCluster, options: ExportOptions, err:
             raise recorded.result.error
         is_complete = recorded.result.reason is StopReason.FINISHED and recorded.is_complete
         yield ExportedPart(journal, WHOLE_RECORDING, is_complete, recorded.result.code)
-        err.write(recorded.summary + "\n")
         if not recorded.is_complete:
             print_message(err, recorded.missing_data)

@@ -20,6 +20,7 @@ from helios_desktop.core.export.metadata import RecordingCounts, gap_warning, me
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.model.event_filter import PatternError
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.system.atomic_file import (
     AtomicFile,
     ExportCancelled,
@@ -58,10 +59,12 @@ class ExportResult:
     Attributes:
         count: Number of exported rows. In Markdown, a group of repeated rows counts as one.
         warning: Missing-data warning that must be shown to the user, or "" if there are no gaps.
+        span_ns: The part of the requested range that has data, or None if there is none.
     """
 
     count: int
     warning: str
+    span_ns: RangeNs | None = None
 
 
 @contextmanager
@@ -158,7 +161,7 @@ def write_export(path: Path, source: EventSource, request: ExportRequest, *, pro
                 target.commit()
         except OSError as error:
             raise write_error(path, error) from None
-    return ExportResult(written, gap_warning(meta, request.zone))
+    return ExportResult(written, gap_warning(meta, request.zone), meta.span_ns)
 
 
 def _count_by_type(reader: SourceReader, job: Job) -> RecordingCounts:

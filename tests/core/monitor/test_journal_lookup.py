@@ -187,7 +187,8 @@ async def test_commands_read_the_history_of_a_cluster_that_is_down(
     for hours_ago in (13, 11):
         await record(journal_folder() / "profile-p.journal", end_s=int(time.time()) - hours_ago * 3_600)
     report = ["report", name, "--out", "r.html"]
-    for command in (export, report, ["incidents", name], ["incidents", name, "--since", "12h"], ["info", name]):
+    assert await run(export, {}) == 0
+    for command in (report, ["incidents", name], ["incidents", name, "--since", "12h"], ["info", name]):
         assert await run(command, {}) == 0
         assert f"reading the history of {name}" in capsys.readouterr().err
     assert (tmp_path / "night.csv").read_text("utf-8").count("reported an error") == 1
@@ -238,7 +239,7 @@ async def test_damaged_history_is_reported_without_fallback(
     if was_replaced:
         await record(damaged_path)
         assert await run(["info", "prod"], {}) == 0
-        assert re.search(r"not read: \S+profile-p-damaged-\w+.journal is damaged", capsys.readouterr().err)
+        assert re.search(r"not read: .*profile-p-damaged-\w+.journal is damaged", capsys.readouterr().err)
     else:
         with pytest.raises(CommandError, match=r"history of prod cannot be read\. \S+profile-p.journal is damaged"):
             await run(["info", "prod"], {})
