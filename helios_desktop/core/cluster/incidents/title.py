@@ -6,7 +6,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.model.incident import EndReason, Fault, Title, nodes_of
-from helios_desktop.core.text.formatting import length_text
+from helios_desktop.core.text.formatting import length_text, max_length_text
 from helios_protocol.timestamps import NS
 
 _MAX_PARTS: Final = 3
@@ -222,5 +222,5 @@ def duration_of(part: Part) -> str:
     start_spread_ns = part[-1].since_ns - part[0].since_ns
     end_spread_ns = max(ends_ns) - min(ends_ns)
     if max(start_spread_ns, end_spread_ns) > TOGETHER_NS or all(fault.is_past for fault in part):
-        return f"for up to {length}"
+        return f"for {max_length_text(part[0].since_ns, max(ends_ns))}"
     return f"for {length}"
