@@ -143,7 +143,7 @@ def test_recording_ending_after_fault_has_end_and_impact() -> None:
         ("paused-leader", "n2 was probably frozen", "Stopped for 0.9 to 3.1"),
         ("quota-exceeded", "The cluster ran out of space", "Refused for 39 to"),
         ("disk-hangs-all", "The disks of n1, n2 and n3 probably hung", "Stopped for 38 to"),
-        ("data-diverges", "Data differed on n1 (n1 10 revisions behind n2); before that, n1 was down", ""),
+        ("data-diverges", "Data differed on n1 (+1 earlier event)", ""),
         ("single-killed", "n1 was down", "Stopped for 38 to"),
         ("certificates-expire", "No member had a valid certificate", "Unknown."),
     ],
@@ -250,7 +250,7 @@ def test_lane_of_a_killed_member_has_no_gap_before_its_loss() -> None:
 def test_large_reads_and_kill_share_description() -> None:
     _truth, (incident,), state = lab_incidents("killed-after-large-reads")
     description = describe_incident(incident, state, UTC)
-    assert description.title == "Large reads strained n2, then n2 was down"
+    assert description.title == "n2 was down (+1 earlier event)"
     assert description.duration == ""
     assert [mark.what for mark in description.marks] == ["Large reads strained n2.", "n2 was down."]
     assert "memory" in description.graphs

@@ -6,10 +6,9 @@ from typing import Final
 
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.model.incident import EndReason, Fault, Title, nodes_of
-from helios_desktop.core.text.formatting import length_text, max_length_text
+from helios_desktop.core.text.formatting import count_text, length_text, max_length_text
 from helios_protocol.timestamps import NS
 
-_MAX_PARTS: Final = 3
 TOGETHER_NS: Final = 6 * NS
 """Window within which faults count as simultaneous.
 
@@ -23,7 +22,7 @@ Part = Sequence[Fault]
 def title_of(faults: Sequence[Fault]) -> Title:
     """Build an incident's title from its faults.
 
-    If there are too many faults to name, the least important ones are only counted.
+    The most important fault and any ongoing ones are named. The others are only counted.
 
     Args:
         faults: At least one fault, oldest first, all from known diagnosis rules.
@@ -115,44 +114,23 @@ def _is_rolling_restart(part: Part) -> bool:
 
 
 def _join_parts(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool = False) -> str:
-    """Build a title with one phrase for each of the most important fault groups.
+    """Name the most important fault group and the ongoing ones, and count the other faults.
 
     `is_present` puts ongoing faults in the present tense, and `is_timed` adds the duration of those that have ended.
     """
+    # Titles are truncated at the end, so lead with the main fault. An alert may refer to any ongoing one.
+    head = max(parts, key=lambda part: max(fault.weight for fault in part))
+    other_parts = [part for part in parts if part is not head]
+    ongoing_parts = [part for part in other_parts if any(fault.until_ns is None for fault in part)]
+    named_parts = [head, *ongoing_parts]
+    text = ", and ".join(phrase(part, is_present=is_present, is_timed=is_timed) for part in named_parts)
 
-    def is_present_part(part: Part) -> bool:
-        return is_present and part[0].until_ns is None
-
-    def in_order(sequence: Sequence[Part]) -> str:
-        text = phrase(sequence[0], is_present=is_present, is_timed=is_timed)
-        for before, part in pairwise(sequence):
-            is_later = part[0].since_ns - before[0].since_ns >= TOGETHER_NS and not is_present_part(part)
-            if is_later:
-                word = "then"
-            elif is_present_part(part) and not is_present_part(before):
-                word = "and now"
-            else:
-                word = "and"
-            text += f", {word} {phrase(part, is_present=is_present, is_timed=is_timed)}"
+    unnamed_faults = [fault for part in other_parts if part not in ongoing_parts for fault in part]
+    if not unnamed_faults:
         return text
-
-    worst_parts = sorted(parts, key=lambda part: max(fault.weight for fault in part))[-_MAX_PARTS:]
-    # Always include ongoing faults, because an alert may refer to them.
-    named_parts = [part for part in parts if part in worst_parts or is_present_part(part)]
-
-    # Titles are truncated at the end, so lead with the most severe part (the earliest, on a tie).
-    head = max(named_parts, key=lambda part: max(fault.weight[:2] for fault in part))
-    others = [part for part in named_parts if part is not head]
-    earlier = [part for part in named_parts[: named_parts.index(head)] if not is_present_part(part)]
-
-    text = in_order([head, *(part for part in others if part not in earlier)])
-    if earlier:
-        began_together = len(earlier) == len(others) and earlier[-1][0].since_ns + TOGETHER_NS > head[0].since_ns
-        connector = ", and" if began_together and not is_present_part(head) else "; before that,"
-        text += f"{connector} {in_order(earlier)}"
-    if len(named_parts) < len(parts):
-        text += f", and more ({sum(map(len, parts))} faults in all)"
-    return text
+    first_ns = min(part[0].since_ns for part in named_parts)
+    are_earlier = all(fault.since_ns + TOGETHER_NS <= first_ns for fault in unnamed_faults)
+    return f"{text} (+{count_text(len(unnamed_faults), 'earlier event' if are_earlier else 'more event')})"
 
 
 def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_leader: bool = False) -> str:

@@ -41,7 +41,8 @@ def test_incident_names_the_new_leader_after_its_second_fault() -> None:
     cluster.run(12)
     (incident,) = cluster.incidents
     assert incident.new_leader == "b"
-    assert incident.text() == "a is probably frozen; before that, c was probably partitioned"  # c was not restarted
+    assert incident.text() == "a is probably frozen (+1 earlier event)"
+    assert (incident.faults[0].node, incident.faults[0].cause) == ("c", "partitioned")  # c was not restarted
 
 
 @pytest.mark.slow
