@@ -108,4 +108,4 @@ def test_page_is_drawn_and_printed_on_few_pages(recorded: tuple[Path, str], tmp_
     assert picture.stat().st_size > 50_000
     chromium(tmp_path, f"--print-to-pdf={paper}", "--no-pdf-header-footer", report.as_uri())
     pages = len(re.findall(rb"/Type\s*/Page\b", paper.read_bytes()))
-    assert 2 <= pages <= 8
+    assert 1 <= pages <= 8

@@ -191,14 +191,15 @@ def section(page: Element, heading: str) -> Element:
 
 
 def summary_paragraphs(page: Element) -> dict[str, str]:
-    """Return the report's summary paragraphs by label, with the main heading under `Title`."""
+    """Return the report's summary fields by label, with the main heading under `Title`. A list has a line per item."""
     summary = page.one("dl", class_="opening")
     paragraphs = zip(summary.all("dt"), summary.all("dd"), strict=True)
-    return {"Title": page.one("h1").text} | {label.text: paragraph.text for label, paragraph in paragraphs}
+    texts = {label.text: "\n".join(item.text for item in value.all("bdi")) for label, value in paragraphs}
+    return {"Title": page.one("h1").text} | texts
 
 
 def event_row_texts(page: Element) -> list[str]:
     """Return the "What happened" rows as text: time and description, then end time and duration if present."""
     rows = [row.all("td") for table in page.all("table", class_="happened") for row in table.all("tr")[1:]]
-    texts = ([cell.text for cell in row] for row in rows)
-    return [" · ".join(filter(None, (f"{at} {text}", *rest))) for at, _sign, text, *rest in texts]
+    texts = ((f"{at.text} {event.one('bdi').text}", end.text, length.text) for at, _sign, event, end, length in rows)
+    return [" · ".join(filter(None, cells)) for cells in texts]

@@ -4,6 +4,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass
 from operator import attrgetter
+from typing import Final
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_filter import EventFilter
@@ -12,9 +13,11 @@ from helios_desktop.core.model.incident import Fault, Incident, Outage, leading_
 from helios_desktop.core.model.observation import is_marked_simulated
 from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.timeline.data_gaps import DataGap, find_gaps
-from helios_desktop.core.timeline.row import Query, Row
+from helios_desktop.core.timeline.row import Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import Timeline
 from helios_protocol.timestamps import NS, EpochNs
+
+_MAX_MEMBERSHIP_CHANGES: Final = 10_000
 
 
 @dataclass(frozen=True)
@@ -52,10 +55,10 @@ class RankedIncident:
         return self.incident.severity <= Severity.NOTICE and not has_downtime and self.outage is None
 
     @property
-    def rank(self) -> tuple[int, tuple[bool, int], Severity, bool, int]:
+    def rank(self) -> tuple[int, tuple[bool, bool, int], Severity, bool, int]:
         """Sort key: data loss, then the effect on writes, then severity, then duration. Higher is worse."""
         data_risk = 0 if self.data_fault is None else self.data_fault.data_risk
-        effect = (False, 0) if self.outage is None else self.outage.weight
+        effect = (False, False, 0) if self.outage is None else self.outage.weight
         return data_risk, effect, self.incident.severity, not self.is_notice, self.last_ns - self.incident.since_ns
 
 
@@ -68,6 +71,7 @@ class RangeSummary:
         incidents: The incidents that overlap the range, each in full, worst first.
         gaps: The periods with missing data, oldest first.
         spikes: The rows of the latency spikes that no fault explains, highest first.
+        changes: The rows of the elections and membership changes.
         states: The last state of each session in the range, oldest first.
         is_analyzed: False if the file has only raw observations, so that its incidents are unknown.
         is_simulated: Whether any of the data in the range came from a simulator.
@@ -77,6 +81,7 @@ class RangeSummary:
     incidents: Sequence[RankedIncident] = ()
     gaps: Sequence[DataGap] = ()
     spikes: Sequence[Row] = ()
+    changes: Sequence[Row] = ()
     states: Sequence[ClusterState] = ()
     is_analyzed: bool = True
     is_simulated: bool = False
@@ -123,11 +128,14 @@ def summarize_range(timeline: Timeline, states: Sequence[ClusterState], span: Ra
     ]
     periods = timeline.periods()
     spikes = [row for row in periods if row.spike and row.overlaps(within)]
+    changes = [row for row in timeline.all_elections() if row.overlaps(within)]
+    changes += timeline.oldest(Query(frozenset({RowKind.MEMBERSHIP}), within), _MAX_MEMBERSHIP_CHANGES)
     return RangeSummary(
         span=span,
         incidents=sorted(incidents, key=lambda incident: incident.rank, reverse=True),
         gaps=find_gaps(periods, timeline.silences(), states, span),
         spikes=sorted(spikes, key=attrgetter("spike.peak_ms", "at_ns"), reverse=True),
+        changes=changes,
         states=states,
         is_analyzed=not timeline.lacks_events(),
         is_simulated=_has_simulated_data(timeline, states, span),

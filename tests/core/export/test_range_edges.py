@@ -131,11 +131,11 @@ def test_report_sessions_are_clipped(
 
 def test_report_has_notes_gaps_and_messages_of_both_runs(healthy_runs: Path) -> None:
     page = report(healthy_runs, since_ns=ns(3), until_ns=ns(53))
-    assert [note.text for note in section(page, "Notes").all("bdi")] == ["ends at start", "at start", "crosses end"]
+    assert [note.text for note in page.all("b", class_="note")] == ["ends at start", "at start", "crosses end"]
     assert page.one("footer").text == "Source: 3 gateways, 9 messages, 1 gap"
     assert summary_paragraphs(page)["Title"] == "No data for 44 s"
-    assert summary_paragraphs(page)["Impact on writes"] == (
-        "No interruption was recorded. There is no data for 44 s between 08:00:06 and 08:00:50."
+    assert summary_paragraphs(page)["Impact"] == (
+        "No outage was recorded. There is no data for 44 s between 08:00:06 and 08:00:50."
     )
 
     gaps, quality = section(page, "Data quality").all("tbody")

@@ -7,7 +7,7 @@ import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QAction, QGuiApplication
 from PySide6.QtTest import QSignalSpy, QTest
-from PySide6.QtWidgets import QApplication
+from PySide6.QtWidgets import QAbstractButton, QApplication
 
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Phase
@@ -95,7 +95,7 @@ async def test_past_incident_shows_its_worst_moment_until_escape(
     assert panels.charts.shown.keys == ["lag"]
     await until(lambda: "Connectivity at " in panels.why.text.plain_text)
     panels.why.copy_text()
-    assert QGuiApplication.clipboard().text().startswith(description.title)
+    await until(lambda: QGuiApplication.clipboard().text().startswith(description.title))
 
     await healed_cluster.fault(Stop(healed_cluster.leader))
     await healed_cluster.run(20)
@@ -376,6 +376,25 @@ async def test_why_follows_the_health_and_the_selected_time(window: MainWindow, 
     window.view.navigator.select_time(START_S * NS)
     await wait_for_timeline(window)
     assert title.text() == "Nothing was recorded"
+
+
+async def test_copy_as_text_starts_with_the_summary(window: MainWindow, live: FakeCluster) -> None:
+    advance_cluster(live, 30, nodes=("node1", "node2"))
+    show(window.view, live.monitor)
+    window.panels.show_why()
+    clipboard = QGuiApplication.clipboard()
+    clipboard.clear()
+
+    (button,) = (item for item in window.panels.why.findChildren(QAbstractButton) if item.text() == "Copy as text")
+    QTest.mouseClick(button, Qt.MouseButton.LeftButton)
+    await until(lambda: bool(clipboard.text()))
+
+    summary, advice, *_rest = clipboard.text().split("\n\n")
+    title, *fields = summary.splitlines()
+    assert title.startswith("node3 was not responding")
+    labels = [field.partition(":")[0].removeprefix("- ") for field in fields]
+    assert labels == ["Cluster", "When", "Impact", "Cause", "Status", "Monitoring coverage"]
+    assert advice.startswith("What to do")
 
 
 @pytest.mark.slow
