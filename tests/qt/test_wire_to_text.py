@@ -236,5 +236,5 @@ async def test_csv_columns_of_an_outage(tmp_path: Path) -> None:
     rows = await exported_rows(real_recording(tmp_path, "go-leader-and-two-of-five-killed"))
     columns = "time", "end", "duration", "duration_s", "derived"
     assert [[row[column] for column in columns] for row in rows if row["type"] == "outage" and row["end"]] == [
-        ["2026-12-29 19:25:01.275", "2026-12-29 19:25:41.002", "36 to 46 s", "36.145", "true"]
+        ["2026-12-29 19:25:01.275", "2026-12-29 19:25:41.002", "36 to 46 s", "36.144", "true"]
     ]

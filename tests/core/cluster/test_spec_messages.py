@@ -137,6 +137,19 @@ def test_commit_rise_covers_the_outage(gap_s: int, commits: list[int], rise: Com
     assert driver.state.outages[0].rise == rise
 
 
+def test_commit_rise_ignores_a_dip_before_the_outage() -> None:
+    driver = SpecDriver(state="Follower", leader="node2")
+    headlines_while_writing(driver, [12] * 8 + [2, 13, 1])
+    for term in range(6, 14):
+        driver.data |= {"state": "Candidate", "leader": "", "term": term}
+        headlines_while_writing(driver, [0])
+
+    driver.data |= {"state": "Leader", "leader": "node1"}
+    headlines_while_writing(driver, [4] + [12] * 6)
+
+    assert driver.state.outages[0].rise == CommitRise(4, 108)
+
+
 def test_two_of_three_gateways_are_available_until_one_is_lost() -> None:
     driver = SpecDriver()
     follower = {"node_id": "node2", "state": "Follower", "peers": ["node1", "node3"]}

@@ -6,6 +6,7 @@ If a server implements only the basic Helios protocol, commits are the only evid
 from bisect import bisect
 from collections.abc import Sequence
 from itertools import pairwise
+from statistics import median
 from typing import Final
 
 from helios_desktop.core.cluster.health.evidence import Evidence
@@ -66,10 +67,9 @@ def late_status_ns(capabilities: Capabilities) -> int:
 
 
 def usual_commits(evidence: Evidence, advances: Sequence[WriteProgress], duration_ns: int) -> int:
-    """Return the number of commits in `duration_ns` at the average rate of `advances`, or 0 if there is no rate."""
-    steps = _steps(evidence, advances)
-    total_ns = sum(took_ns for took_ns, _writes in steps)
-    return sum(writes for _took_ns, writes in steps) * duration_ns // total_ns if total_ns else 0
+    """Return the number of commits in `duration_ns` at the median rate of `advances`, or 0 if there is no rate."""
+    rates = [writes / took_ns for took_ns, writes in _steps(evidence, advances) if took_ns > 0]
+    return round(median(rates) * duration_ns) if rates else 0
 
 
 def was_busy_at(evidence: Evidence, at_ns: EpochNs) -> bool:

@@ -281,17 +281,14 @@ def _commit_rise(outage: Outage, facts: _OutageFacts) -> CommitRise | None:
     earlier = [advance for advance in facts.advances if advance.at_ns <= outage.began_ns.latest]
     later = [advance for advance in facts.advances if advance.at_ns > outage.lasted_until_ns]
     was_busy = is_busy(facts.evidence, earlier) and outage.began_ns.latest - earlier[-1].at_ns <= 3 * facts.period_ns
-    if not (was_busy and later):
+    if not (was_busy and 0 < len(later) <= 2):
         return None
 
-    # A member can need several statuses to catch up, and then advances much faster than usual.
-    last = later[0]
-    for before, after in pairwise(later):
-        if (
-            after.progress - before.progress
-            > 2 * usual_commits(facts.evidence, earlier, after.at_ns - before.at_ns) + 1
-        ):
-            last = after
+    # A member may still be catching up at its first status, and then advances much faster than usual until the next.
+    first = later[0]
+    last = later[-1]
+    if last.progress - first.progress <= 2 * usual_commits(facts.evidence, earlier, last.at_ns - first.at_ns) + 1:
+        last = first
 
     actual = last.progress - earlier[-1].progress
     usual = usual_commits(facts.evidence, earlier, last.at_ns - earlier[-1].at_ns)
