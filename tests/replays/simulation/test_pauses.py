@@ -70,11 +70,12 @@ def false_claims(run: PauseRun) -> Iterator[str]:
         pauses = [pause for pause in run.pauses_of(outage) if pause.length_s > run.plan.write_s + ERROR_S]
         if not pauses:
             continue
-        pause = next((pause for pause in pauses if pause not in reported), None)
-        if pause is None:
+        unreported = [pause for pause in pauses if pause not in reported]
+        if not unreported:
             yield f"several rows: {pauses}"
             continue
 
+        pause = unreported[0]
         reported.add(pause)
         working_s = max((at_s for at_s in run.monitor.seen_s.values() if at_s <= pause.since_s), default=0)
         if simulated_s(outage.began_ns.latest) < working_s:
