@@ -7,7 +7,7 @@ import sqlite3
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, tzinfo
 from itertools import islice
 from pathlib import Path
@@ -16,7 +16,7 @@ from helios_desktop.core.export.csv_columns import BYTE_ORDER_MARK
 from helios_desktop.core.export.event_json import json_line
 from helios_desktop.core.export.event_source import EventSource, SourceReader
 from helios_desktop.core.export.formats import Format
-from helios_desktop.core.export.metadata import RecordingCounts, gap_warning, meta_record, read_meta
+from helios_desktop.core.export.metadata import ExportMetadata, RecordingCounts, gap_warning, meta_record, read_meta
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.model.event_filter import PatternError
@@ -43,6 +43,7 @@ class ExportRequest:
         query: Selects the rows. The default excludes periodic messages and minor events.
         zone: The time zone for CSV, Markdown and log output, or None for local time.
         is_complete: False if data was lost or recording stopped early.
+        about: The incident or spike that a Markdown summary describes, as in `RangeSummary.subject`.
     """
 
     format: Format
@@ -50,6 +51,7 @@ class ExportRequest:
     query: Query = field(default_factory=Query)
     zone: tzinfo | None = UTC
     is_complete: bool = True
+    about: tuple[str, int] | None = None
 
 
 @dataclass(frozen=True)
@@ -103,7 +105,12 @@ def read_header(source: EventSource, request: ExportRequest) -> str:
         ExportError: The source cannot be read, or a regular expression is invalid or too slow.
     """
     with _open_source(source, request.query) as reader:
-        return request.format.header(reader, read_meta(reader, exported_at_ns=request.exported_at_ns), request.zone)
+        return request.format.header(reader, _read_meta(reader, request), request.zone)
+
+
+def _read_meta(reader: SourceReader, request: ExportRequest) -> ExportMetadata:
+    meta = read_meta(reader, exported_at_ns=request.exported_at_ns, is_complete=request.is_complete)
+    return replace(meta, about=request.about)
 
 
 def count_rows(source: EventSource, query: Query) -> int:
@@ -136,7 +143,7 @@ def write_export(path: Path, source: EventSource, request: ExportRequest, *, pro
     job = Job(progress)
     written = 0
     with _open_source(source, request.query) as reader:
-        meta = read_meta(reader, exported_at_ns=request.exported_at_ns, is_complete=request.is_complete)
+        meta = _read_meta(reader, request)
         if file_format.is_json:
             counts = _count_by_type(reader, job)
             total = counts.total

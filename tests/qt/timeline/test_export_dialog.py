@@ -37,14 +37,18 @@ from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import MAX_COPIED, ExportDialog
 from helios_desktop.qt.timeline.export_files import default_path
-from helios_desktop.qt.timeline.export_ranges import export_ranges
+from helios_desktop.qt.timeline.export_ranges import ExportRange, export_ranges
 from helios_protocol.messages import PeerChange, ServerError
 from tests.core.timeline.streams import play_stream
 from tests.support.fakes import FakeCluster, strict_tasks
 from tests.support.journals import NS, scenario, write_journal
 from tests.support.qt import user
 from tests.support.qt.fakes import show
+from tests.support.reports import record
+from tests.support.spec_messages import GATEWAY, SpecDriver
+from tests.support.spec_server import latency_example
 from tests.support.systems import posix_files, sets_time_zone
+from tests.support.timelines import build_live_timeline, rows_of
 from tests.support.waiting import until
 
 MEMBERSHIP = Query(frozenset({RowKind.MEMBERSHIP}))
@@ -542,3 +546,22 @@ async def test_markdown_counts_grouped_rows(qtbot: QtBot, live: FakeCluster, tmp
 
     # Counting, previewing and saving share one timeline.
     assert timeline_class.call_count == 1
+
+
+async def test_markdown_is_about_the_chosen_spike(qtbot: QtBot, tmp_path: Path) -> None:
+    driver = SpecDriver()
+    for step in range(30):
+        driver.frame(GATEWAY, "latency", latency_example({5: 80, 20: 200}.get(step, 2.5)))
+        driver.run(5)
+    view = ViewContext(Navigator(), DARK, TimeStyle.UTC)
+    path = record(tmp_path / "spikes.helios", driver.observations)
+    show(view, await open_replay(path, ClusterConfig("Test", (), Credentials())))
+    lower_spike = next(row for row in rows_of(build_live_timeline(driver.observations)) if row.spike)
+    chosen = ExportRange("This latency spike", TimeWindow(), about=(lower_spike.key, lower_spike.at_ns))
+    dialog = ExportDialog(view, strict_tasks(), Query(), ([chosen], chosen))
+    qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
+    dialog.open()
+
+    await save(dialog, tmp_path / "ticket.md")
+
+    assert (tmp_path / "ticket.md").read_text("utf-8").startswith("# Latency rose to 80")
