@@ -117,7 +117,7 @@ def test_csv_and_log_have_only_the_events(tmp_path: Path, many_events: list[Even
 @pytest.mark.parametrize("file_format", Format)
 def test_export_without_events_is_a_valid_file(tmp_path: Path, file_format: Format) -> None:
     assert write(tmp_path / "out", [], file_format) == 0
-    line_counts = {Format.LOG: 0, Format.MARKDOWN: 12, Format.JSON: 3}
+    line_counts = {Format.LOG: 0, Format.MARKDOWN: 15, Format.JSON: 3}
     assert (tmp_path / "out").read_text("utf-8").count("\n") == line_counts.get(file_format, 1)
 
 
