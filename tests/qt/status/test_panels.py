@@ -219,6 +219,11 @@ async def test_panels_show_the_selected_time_of_a_recording(window: MainWindow, 
 
     assert "Taken 2 s ago Index 1,000" in text_on(panels[Panel.SNAPSHOT])
 
+    user.click(panels[Panel.PEERS])  # a recording cannot take addresses
+    await settle(window)
+
+    assert window.panels.side.title.text().startswith("node2")
+
 
 async def test_etcd_member_has_no_panels(window: MainWindow) -> None:
     fake = FakeCluster("etcd://127.0.0.1:12379", start_s=START_NS / NS)

@@ -54,16 +54,12 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     # The node already reports, half a second before it has joined its leader.
     "sidecar-all-killed": ["false statement: node1 is reachable (1 s between 70 and 70 s)"],
     # Two faults are missed beside a third.
-    "seed 1": [
-        "missed: partition of node1 (51 to 64 s)",
-        "missed: freeze of node3 (55 to 73 s)",
-        "false statement: writes work (1 s between 66 and 66 s)",
-    ],
+    "seed 1": ["missed: partition of node1 (51 to 64 s)", "missed: freeze of node3 (55 to 73 s)"],
     # It was cut off during an outage, and its partition is dated from before that outage.
     # A single node behind a sidecar ends twice within 7 s, and later freezes before it is killed.
     "seed 3": [
         "wrong time: node1 probably crash_loop (from 73 s)",
-        "outage outside its range: outage of 20.0 to 20.1 s (-2 to 18 s) lasted 11.3 s",
+        "outage outside its range: outage of 20.0 to 25.0 s (-2 to 23 s) lasted 11.3 s",
     ],
     "seed 5": ["wrong time: node2 partitioned (105 to 163 s)"],
     # A server of the guide reports neither who responds to it nor what waits.
