@@ -22,4 +22,6 @@ async def test_window_shows_a_mutated_checkpoint(source: str, window: MainWindow
             show(window.view, monitor)
             window.throttle.refresh()
             window.grab()
-            assert window.panels.nodes.cards.keys() == monitor.state.nodes.keys(), change
+            nodes = window.panels.nodes
+            peers = {peer.node for panel in nodes.panels.values() for peer in panel.card.peers}
+            assert nodes.cards.keys() | peers == monitor.state.nodes.keys(), change
