@@ -33,8 +33,8 @@ class GatewayOffer(QObject):
     accepted = Signal(str)
     """Emitted with the addresses to add, separated by commas."""
 
-    def __init__(self, view: ViewContext) -> None:
-        super().__init__()
+    def __init__(self, view: ViewContext, parent: QObject | None = None) -> None:
+        super().__init__(parent)
         self._view = view
 
     def guesses(self) -> dict[str, str]:
