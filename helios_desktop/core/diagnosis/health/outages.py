@@ -23,7 +23,7 @@ from helios_desktop.core.diagnosis.health.leader import (
     is_steady_follower,
     stopped_voters,
 )
-from helios_desktop.core.diagnosis.health.monitor_stalls import observed_since_ns
+from helios_desktop.core.diagnosis.health.monitor_stalls import has_slept, observed_since_ns
 from helios_desktop.core.diagnosis.health.restart_outages import STARTUP_NS, with_restart_outages
 from helios_desktop.core.diagnosis.health.symptoms import (
     BLOCKED_NS,
@@ -267,8 +267,8 @@ def _with_retroactive_changes(facts: _OutageFacts) -> tuple[Outage, ...]:
     if _is_open(outages) and outages[-1].began_ns.latest < facts.state.woke_ns:
         outages = (*outages[:-1], replace(outages[-1], ended_ns=facts.state.woke_ns, is_end_missed=True))
     elif _is_open(outages) and _has_ended_unseen(outages[-1], facts):
-        is_end_missed = facts.no_data_until_ns - outages[-1].lasted_until_ns > _MAX_UNSEEN_NS
-        outages = (*outages[:-1], replace(outages[-1], ended_ns=facts.no_data_until_ns, is_end_missed=is_end_missed))
+        is_end_missed = facts.history.since_ns - outages[-1].lasted_until_ns > _MAX_UNSEEN_NS
+        outages = (*outages[:-1], replace(outages[-1], ended_ns=facts.history.since_ns, is_end_missed=is_end_missed))
     if outages and (rise := _commit_rise(outages[-1], facts)):
         outages = (*outages[:-1], replace(outages[-1], rise=rise))
     return outages if _is_open(outages) else with_restart_outages(facts.evidence, outages)
@@ -308,13 +308,15 @@ def _commit_rise(outage: Outage, facts: _OutageFacts) -> CommitRise | None:
 
 
 def _has_ended_unseen(outage: Outage, facts: _OutageFacts) -> bool:
-    """Return whether writes resumed during a gap in monitoring data.
+    """Return whether writes resumed during a gap in monitoring data, or a short stall of the monitor.
 
     New commits after the gap normally show a recovery. However, a cluster that refuses writes can still commit: a full
     database accepts deletions, for example. The result is therefore always False if writes were being refused.
     """
-    has_written = outage.began_ns.latest < facts.no_data_until_ns == facts.history.since_ns
-    return has_written and not outage.is_refused
+    until_ns = outage.lasted_until_ns
+    wrote_in_gap = outage.began_ns.latest < facts.no_data_until_ns == facts.history.since_ns
+    wrote_in_stall = has_slept(facts.state, until_ns) and has_missed_writes(facts.history, until_ns)
+    return (wrote_in_gap or wrote_in_stall) and not outage.is_refused
 
 
 def _find_election(facts: _OutageFacts, *, is_elected: bool) -> int:
