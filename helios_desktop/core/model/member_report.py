@@ -522,7 +522,7 @@ class MemberReport(Struct, frozen=True, gc=False):
         uptime: The last reported uptime.
         uptime_history: The last reported history of process runs.
         snapshot: The latest snapshot.
-        snapshot_delay_ns: The age of the last snapshot message when it arrived, if it was replayed.
+        snapshot_delay_ns: The age of the last snapshot message when it arrived, or None if unknown.
         metrics: The latest value of each custom metric.
         certificate: The server's TLS certificate.
         data_hashes: The hashes from recent data comparisons, oldest first.
@@ -551,7 +551,7 @@ class MemberReport(Struct, frozen=True, gc=False):
     uptime: Sourced[Uptime] | None = None
     uptime_history: Sourced[UptimeHistory] | None = None
     snapshot: Sourced[Snapshot] | None = None
-    snapshot_delay_ns: DurationNs = 0
+    snapshot_delay_ns: DurationNs | None = 0
     metrics: Sourced[CustomMetrics] | None = None
     lacking_metrics_ns: Mapping[str, EpochNs] = MappingProxyType({})
     """Last arrival time of each custom metric that the latest message omitted, by name.

@@ -299,6 +299,8 @@ def _snapshot_age(context: NodeContext) -> str | None:
 
     elapsed_ns = context.now_ns - report.at_ns
     if report.observation.kind is Kind.FRAME:
+        if context.report.snapshot_delay_ns is None:
+            return None
         elapsed_ns += context.report.snapshot_delay_ns
     if snapshot.statistics is not None:
         age_ms = snapshot.statistics.latest_snapshot_age_ms

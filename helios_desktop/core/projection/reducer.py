@@ -34,7 +34,7 @@ from helios_desktop.core.cluster.ingest.connection_stats import (
 from helios_desktop.core.cluster.ingest.counter_samples import sample_reported
 from helios_desktop.core.cluster.ingest.duplicates import complete_pushes, fill_push, merge_duplicate, remember_events
 from helios_desktop.core.cluster.ingest.latency_spikes import end_unreported_spikes, track_spikes
-from helios_desktop.core.cluster.ingest.replayed_events import mark_if_replayed
+from helios_desktop.core.cluster.ingest.replayed_events import mark_if_queued, mark_if_replayed
 from helios_desktop.core.cluster.ingest.sanitize import sanitize_result
 from helios_desktop.core.cluster.ingest.subscriptions import after_subscribe
 from helios_desktop.core.cluster.offline_changes import compare_with_last_run
@@ -46,6 +46,7 @@ from helios_desktop.core.diagnosis.health.monitor_stalls import (
     awake_since_ns,
     has_slept,
     loses_connections,
+    sleep_just_ended,
     track_stalls,
 )
 from helios_desktop.core.model.event import ConnectionEvent, Event, sanitize_line
@@ -203,6 +204,8 @@ def _apply(state: ClusterState, observation: Observation) -> ReducerResult:
     events = [*identity_events, *received, *gap_events, *inferred, *spike_events, *completed, *later_events]
     if before.connection.is_catching_up or update.after.connection.is_catching_up:
         events = [mark_if_replayed(event, observation, parsed.created_ns) for event in events]
+    elif (sleep := sleep_just_ended(state)) is not None:
+        events = [mark_if_queued(event, observation, sleep) for event in events]
     return _track_events(state, events, before.name, missing)
 
 
@@ -216,6 +219,8 @@ def _read(state: ClusterState, observer: ObserverState, observation: Observation
         if other.source == observer.source and other.name != observer.name
     ]
     parsed = READERS[observer.source].read(observer.memory, observer.report, observation, other_memories)
+    if parsed.report.snapshot is not observer.report.snapshot and sleep_just_ended(state):
+        parsed = replace(parsed, report=replace(parsed.report, snapshot_delay_ns=None))
     if parsed.rtt_ns is not None and observation.received_ns - parsed.rtt_ns < awake_since_ns(state):
         return replace(parsed, rtt_ns=observer.traffic.rtt_ns or 0)  # it includes the monitor's own stall
     return parsed

@@ -1,5 +1,6 @@
 """Messages that a gateway replays after a reconnect, and values that a gap can make outdated."""
 
+from itertools import permutations
 from typing import Any
 
 import pytest
@@ -18,6 +19,12 @@ from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.support.reducer_driver import NS, THREE, ReducerDriver, go_status_data, types
 
 SNAPSHOT = {"index": 90, "term": 1, "size_bytes": 1_000, "duration_ms": 5}
+PUSHED = {
+    "state_change": {"old_state": "Follower", "new_state": "Leader", "term": 2},
+    "peer_change": {"event_type": "added", "peer_id": "node4", "peer_address": "node4:7000"},
+    "snapshot": SNAPSHOT,
+    "error": {"error": "disk full"},
+}
 
 
 class Gateway(ReducerDriver):
@@ -59,15 +66,7 @@ class Gateway(ReducerDriver):
 
 
 @pytest.mark.parametrize("skew_s", [-3600, 0, 3600])
-@pytest.mark.parametrize(
-    ("message_type", "data"),
-    [
-        ("state_change", {"old_state": "Follower", "new_state": "Leader", "term": 2}),
-        ("peer_change", {"event_type": "added", "peer_id": "node4", "peer_address": "node4:7000"}),
-        ("snapshot", SNAPSHOT),
-        ("error", {"error": "disk full"}),
-    ],
-)
+@pytest.mark.parametrize(("message_type", "data"), PUSHED.items())
 def test_replayed_event_is_marked(message_type: str, data: Any, skew_s: int) -> None:
     gateway = Gateway(skew_s)
     gateway.disconnect()
@@ -79,6 +78,52 @@ def test_replayed_event_is_marked(message_type: str, data: Any, skew_s: int) -> 
     assert summary(event).endswith("(first seen)")
     assert " ".join(describe_change(event)).count("(first seen)") == 1
     assert event_columns(0, 0, event).event() == event
+
+
+@pytest.mark.parametrize("order", list(permutations(["tick", "status", "event"])), ids="-".join)
+@pytest.mark.parametrize(("message_type", "data"), PUSHED.items())
+def test_event_queued_during_a_sleep_is_marked(message_type: str, data: Any, order: tuple[str, ...]) -> None:
+    gateway = Gateway()
+    asleep_ns = gateway.now_ns
+    gateway.now_ns += 30 * NS
+
+    for step in order:
+        gateway.now_ns += NS // 100
+        if step == "tick":
+            gateway.tick()
+        elif step == "status":
+            gateway.send_status(term=1, age_s=25)
+        else:
+            gateway.send(message_type, data, age_s=20)
+
+    event = next(event for event in gateway.events if event.type == message_type)
+    assert event.after_ns == asleep_ns
+    assert summary(event).endswith("(first seen)")
+
+
+def test_changes_between_queued_statuses_are_marked() -> None:
+    gateway = Gateway()
+    gateway.now_ns += 30 * NS
+    gateway.send_status(term=1, age_s=25)
+    gateway.now_ns += NS // 100
+
+    events = gateway.send_status(term=2, age_s=20, leader="node3")
+
+    assert {event.type for event in events if event.follows_gap} == {"term_change", "leader_change"}
+
+
+def test_queued_snapshot_has_no_age() -> None:
+    gateway = Gateway()
+    gateway.now_ns += 30 * NS
+    gateway.send("snapshot", SNAPSHOT, age_s=25)
+    gateway.send_status(term=1)
+    gateway.wait(3)
+    assert gateway.last_snapshot() == "index 90"
+
+    (event,) = gateway.send("snapshot", SNAPSHOT | {"index": 95})
+    gateway.wait(2)
+    assert not event.follows_gap
+    assert gateway.last_snapshot() == "2 s ago"
 
 
 def test_new_event_during_a_replay_is_not_marked() -> None:
@@ -161,6 +206,7 @@ def test_snapshot_has_no_age_after_a_gap(gap: str) -> None:
     gateway.send_status(term=1, snapshot_last=90)
     assert gateway.last_snapshot() == "1 min ago"
 
+    gateway.wait(3)
     gateway.send("snapshot", SNAPSHOT | {"index": 95})
     gateway.wait(2)
     assert gateway.last_snapshot() == "2 s ago"

@@ -16,6 +16,7 @@ from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.core.graphs.lanes import LaneData
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.samples import value_at
+from helios_desktop.core.model.event import BY_THEN
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import tick
@@ -40,6 +41,7 @@ from tests.tiers import slow_except
 
 SLEEP_S: Final = 12
 GAP_TYPES: Final = NO_DATA_TYPES | DISCONNECTED_TYPES
+CHANGE_TYPES: Final = {"state_change", "leader_change", "term_change", "peer_change", "snapshot"}
 LENGTHS_S: Final = st.integers(30, 119).map(lambda tenths: tenths / 10) | st.integers(12, 30) | st.integers(30, 150)
 PLANS: Final = st.builds(
     SleepPlan,
@@ -60,6 +62,10 @@ REGRESSIONS: Final = {
     "restart found on waking": SleepPlan(5, 60, "fault within", watches_all=True),
     "network stays away": SleepPlan(7, 29.1, late_s=NEVER_S),
     "outage on both sides": SleepPlan(4, 20, "outage across", watches_all=True, late_s=10),
+    "writes during a stall": SleepPlan(5465, 8.9, "outages at both ends", nodes=5, watches_all=True, is_suspend=False),
+    "election without a winner": SleepPlan(5156, 14.4, "fault across", watches_all=True, write_s=1_000, late_s=12),
+    "first leader queued": SleepPlan(6126, 35.1, "random", "go", is_suspend=False),
+    "first leader after reconnect": SleepPlan(6223, 28.3, "fault within", "go", write_s=1_000),
     "short stall": SleepPlan(266, 7.9, dialect="go", nodes=5, watches_all=True, is_suspend=False),
 }
 
@@ -70,7 +76,7 @@ def false_claims(run: Comparison) -> list[str]:
     claims = [*_long_minimums(run), *_new_warnings(run, rows)]
     if run.until_ns - run.since_ns >= SLEEP_S * NS:
         claims += (*_drawn_through(run, rows), *_stated_through(run, rows), *_dated_before(run, rows))
-        claims += _wrong_alerts(run)
+        claims += (*_dated_after(run, rows), *_wrong_alerts(run))
     return claims
 
 
@@ -122,8 +128,10 @@ def _stated_through(run: Comparison, rows: list[Row]) -> Iterator[str]:
         if is_on_both_sides and not ("not observed" in row.text and row.duration[:1] in ("", ">")):
             yield f"duration includes the sleep: {row.text} {row.duration}"
         incident = row.incident
-        if incident and incident.since_ns < middle_ns < incident.active_ns and "continued" in incident.writes_text:
-            yield f"Writes continued: {row.text}"
+        if incident and "continued" in incident.writes_text:
+            until_ns = max(fault.until_ns or incident.active_ns for fault in incident.faults)
+            if incident.since_ns < middle_ns < until_ns:
+                yield f"Writes continued: {row.text}"
 
 
 def _subject(row: Row) -> tuple[str, ...]:
@@ -133,15 +141,31 @@ def _subject(row: Row) -> tuple[str, ...]:
 def _dated_before(run: Comparison, rows: list[Row]) -> Iterator[str]:
     # The monitor that stayed awake shows whether a message from before the sleep revealed the problem.
     early_rows = {_subject(row) for row in run.awake.rows() if row.at_ns < run.since_ns}
+    early_terms = {state.term for state in run.awake.states if state.now_ns < run.since_ns and state.term}
+    if len(early_terms) > 1:
+        early_rows.add(("term_change",))  # listed only if no winner is seen, which the sleep can hide
     for row in rows:
         is_new = row.key not in (run.sleeper.keys_before or ()) and row.type not in GAP_TYPES
         if is_new and row.at_ns < run.since_ns and _subject(row) not in early_rows:
             yield f"row dated before: {row.type}: {row.text}"
 
     early_keys = {alert.key for _at_ns, alert in run.awake.sent if alert.since_ns < run.since_ns}
+    early_ns = [row.at_ns for row in run.awake.rows() if row.at_ns < run.since_ns]
     for at_ns, alert in run.sleeper.sent:
-        if at_ns > run.since_ns > alert.since_ns and alert.key not in early_keys:
+        was_seen = alert.key in early_keys or alert.since_ns in early_ns
+        if at_ns > run.since_ns > alert.since_ns and not was_seen:
             yield f"alert dated before: {alert.kind}: {alert.text}"
+
+
+def _dated_after(run: Comparison, rows: list[Row]) -> Iterator[str]:
+    if not run.commits_ns:
+        return  # a cut recording lacks the member list that a real session requests on waking
+    awake_rows = [row for row in run.awake.rows() if row.type in CHANGE_TYPES]
+    missed = {row.text for row in awake_rows if run.since_ns < row.at_ns < run.until_ns - 3 * NS}
+    missed -= {row.text for row in awake_rows if row.at_ns >= run.until_ns - 3 * NS}
+    for row in rows:
+        if row.at_ns >= run.until_ns and row.text in missed and BY_THEN not in row.text:
+            yield f"row dated after, without “(first seen)”: {row.type}: {row.text}"
 
 
 def _long_minimums(run: Comparison) -> Iterator[str]:

@@ -1,9 +1,10 @@
-"""Mark the events that a gateway replays after a reconnect, because they are dated at their arrival."""
+"""Mark events that were replayed after a reconnect or queued during a sleep, because they are dated at arrival."""
 
 from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.state import NoDataSpan
 from helios_desktop.core.model.event import CHANGES, Event
 from helios_desktop.core.model.observation import Observation
 from helios_protocol.message_types import PERIODIC_TYPES
@@ -31,3 +32,10 @@ def mark_if_replayed(event: Event, observation: Observation, created_ns: EpochNs
     is_notable = isinstance(event.body, Body) and type(event.body) is not Pong and event.type not in PERIODIC_TYPES
     is_on_time = created_ns is not None and event.at_ns - created_ns <= _ON_TIME_NS
     return replace(event, is_replayed=True, after_ns=created_ns) if is_notable and not is_on_time else event
+
+
+def mark_if_queued(event: Event, observation: Observation, sleep: NoDataSpan) -> Event:
+    """Return an event from just after `sleep`, marked as replayed. A bound from before the sleep still holds."""
+    marked = mark_if_replayed(event, observation, sleep.since_ns)
+    is_bounded = event.after_ns is not None and event.after_ns <= sleep.since_ns
+    return replace(marked, after_ns=event.after_ns) if is_bounded else marked

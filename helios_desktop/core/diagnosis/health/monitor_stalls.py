@@ -27,6 +27,7 @@ _NAP_NS: Final = 30 * NS
 
 macOS App Nap delays timers by about 10 s, which looks like a short sleep. The limit is three times that delay.
 """
+_DRAIN_NS: Final = 2 * NS  # heuristic: time to read the messages that were queued during a sleep
 
 
 def track_stalls(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> ClusterState:
@@ -51,6 +52,11 @@ def track_stalls(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> Clus
 def loses_connections(state: ClusterState, now_ns: EpochNs) -> bool:
     """Return whether nothing, not even a tick, was observed before `now_ns` for so long that every status expired."""
     return state.last_tick is not None and now_ns - state.now_ns > STALE_AFTER_NS
+
+
+def sleep_just_ended(state: ClusterState) -> NoDataSpan | None:
+    """Return the suspension during which the current message may have been queued, or None if there is none."""
+    return state.last_suspension if 0 <= state.now_ns - state.woke_ns <= _DRAIN_NS else None
 
 
 def observed_since_ns(state: ClusterState, since_ns: EpochNs) -> EpochNs:
