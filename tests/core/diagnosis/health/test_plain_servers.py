@@ -197,6 +197,34 @@ def test_restarts_with_login_errors_or_commits_no_outage(writes: int, cause: Cau
     assert not cluster.state.outages
 
 
+@pytest.mark.parametrize("is_reported", [False, True])
+@pytest.mark.parametrize("statuses_since_uptime", [0, 1, 2])
+def test_restart_outage_starts_after_the_last_status(statuses_since_uptime: int, *, is_reported: bool) -> None:
+    cluster = FakeSpecCluster()
+    for node in THREE:
+        cluster.report_uptime(node, 86_400)
+    cluster.run(5 * statuses_since_uptime + 3)
+    stopped_ns = cluster.now_ns
+    cluster.writes = 0
+    for node in THREE[1:] if is_reported else ():
+        cluster.frame(address_of(node), "error", {"error": "stopped", "node_stopped": True})
+    cluster.fail(THREE[1:])
+    cluster.run(25)
+
+    cluster.reconnect(THREE[1:])
+    cluster.writes = 50
+    cluster.run(7)
+    for node in THREE[1:]:
+        cluster.report_uptime(node, 7)
+    cluster.run(5)
+
+    (outage,) = cluster.state.outages
+    assert outage.is_proved
+    assert outage.began_ns.latest > stopped_ns - 5 * NS
+    assert all(change.after_ns > stopped_ns - 5 * NS for change in cluster.state.changes)
+    assert len(cluster.state.changes) == 2
+
+
 def test_unknown_role_majority_healthy_only_with_commits() -> None:
     cluster = FakeSpecCluster()
     cluster.own |= {node: {"state": "Shutdown"} for node in THREE[1:]}
