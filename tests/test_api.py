@@ -65,6 +65,7 @@ async def test_missing_input_is_requested(nodes: Nodes) -> None:
         assert cluster.health.members
 
 
+@pytest.mark.slow
 async def test_health_is_unknown_at_first_if_members_do_not_report(
     nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -128,6 +129,7 @@ def test_docs_cover_public_api() -> None:
             assert hasattr(public, field) or field in public.__annotations__, f"{name}.{field}"
 
 
+@pytest.mark.slow
 def test_incidents_have_no_typographic_spaces(tmp_path: Path) -> None:
     recording = as_journal(FIXTURES / "etcd" / "slow_disk_election.jsonl", tmp_path)
 

@@ -74,6 +74,7 @@ def test_incidents_of_the_same_version_are_not_decoded(tmp_path: Path) -> None:
         assert reworded_events(reader, "0.12.0", 91)
 
 
+@pytest.mark.slow
 def test_latency_spike_and_slow_link(tmp_path: Path) -> None:
     driver = send_latencies([*CALM, 103, *CALM])
     driver.phase(GATEWAY, Phase.LIVE, Cause.SLOW_LINK)

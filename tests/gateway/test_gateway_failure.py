@@ -8,6 +8,7 @@ from helios_gateway.backend import Notice
 from tests.support.gateway import receive_close, serving
 
 
+@pytest.mark.slow
 async def test_failed_task_is_logged_and_closes_all_sockets(caplog: pytest.LogCaptureFixture) -> None:
     async with serving(speed=50.0) as served, await served.open() as ws:
         await ws.receive_json(timeout=60)

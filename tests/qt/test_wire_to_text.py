@@ -158,7 +158,11 @@ async def test_card_and_details(
     [
         (GUIDE, {"avg": "2.5 ms", "min": "1.25 ms", "max": "9.75 ms"}),
         (GO, {"min": "1.1 ms", "p50": "2.2 ms", "avg": "3.3 ms", "p90": "4.4 ms", "p99": "5.5 ms", "max": "6.6 ms"}),
-        (GO_LATENCY, {"min": "11 ms", "p50": "12 ms", "avg": "13 ms", "p90": "14 ms", "p99": "15 ms", "max": "16 ms"}),
+        pytest.param(
+            GO_LATENCY,
+            {"min": "11 ms", "p50": "12 ms", "avg": "13 ms", "p90": "14 ms", "p99": "15 ms", "max": "16 ms"},
+            marks=pytest.mark.slow,
+        ),
     ],
     ids=["guide", "go-status", "go-latency"],
 )

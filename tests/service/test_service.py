@@ -49,6 +49,7 @@ async def test_sigterm_closes_sockets_with_1001_and_exits_successfully() -> None
         assert await asyncio.wait_for(item.ending, 60) is True
 
 
+@pytest.mark.slow
 async def test_shutdown_disconnects_clients_after_the_drain_timeout() -> None:
     config = Config(server=ServerSettings(drain_s=0.1))
     async with running(config) as item:
@@ -78,6 +79,7 @@ async def test_second_signal_stops_immediately() -> None:
         assert await asyncio.wait_for(item.ending, 60) is True
 
 
+@pytest.mark.slow
 async def test_failed_task_stops_the_service_with_an_error() -> None:
     async with running() as item:
 

@@ -14,6 +14,7 @@ from tests.support.reducer_driver import NS
 NIGHTS = AlertSettings(quiet_hours="22:00-07:00")
 
 
+@pytest.mark.slow
 def test_incident_notifies_on_start_and_resolution() -> None:
     cluster = ClusterWithMonitor(AlertSettings())
     cluster.run(20, but=("node3",))

@@ -135,6 +135,7 @@ async def test_test_sends_to_each_target_that_is_set(chat: Chat) -> None:
     assert "test notification" in str(chat.bodies.get_nowait()["text"])
 
 
+@pytest.mark.slow
 @posix_shell
 async def test_output_after_exit_is_logged(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(channels, "_LAST_OUTPUT_S", DEADLINE_S)

@@ -80,6 +80,7 @@ def test_no_data_alert_explains_rejected_connection(cause: Cause, reason: str) -
     assert alert.text.endswith(f"The monitor cannot connect: {reason}.")
 
 
+@pytest.mark.slow
 def test_lost_gateway_alert_outlasts_its_diagnosis() -> None:
     """An incident that explains the missing status is not evidence that the gateway is back."""
     cluster = ClusterWithAlerts()
@@ -99,6 +100,7 @@ def test_lost_gateway_alert_outlasts_its_diagnosis() -> None:
     assert not cluster.alerts.active
 
 
+@pytest.mark.slow
 def test_quick_node_recovery_raises_no_alert() -> None:
     cluster = ClusterWithAlerts()
     cluster.wait(10)
@@ -218,6 +220,7 @@ class ClusterWithAlerts:
                 self.driver.beat_with_contacts(leader, term, but)
 
 
+@pytest.mark.slow
 def test_incident_alert_has_final_cause_and_duration() -> None:
     cluster = ClusterWithAlerts()
     cluster.wait(10)
@@ -300,6 +303,7 @@ def test_leadership_transfer_is_no_alert() -> None:
     assert cluster.changed == []
 
 
+@pytest.mark.slow
 def test_repeated_elections_are_one_alert_with_a_rising_count() -> None:
     cluster = ClusterWithAlerts()
     texts = []

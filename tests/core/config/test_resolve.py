@@ -339,6 +339,7 @@ async def test_etcdctl_variables_apply_to_endpoint(user: User, caplog: pytest.Lo
     assert "not verified" in caplog.text
 
 
+@pytest.mark.slow
 async def test_saved_skip_verify_and_metrics_port(user: User) -> None:
     user.saved_clusters.save(replace(PROD, insecure_skip_tls_verify=True, metrics_port=9090))
     config = await user.find("Production")

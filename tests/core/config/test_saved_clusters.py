@@ -109,6 +109,7 @@ def test_a_new_file_is_readable_only_by_its_owner(tmp_path: Path) -> None:
     assert files_in(saved_clusters.path.parent) == ["profiles.toml"]
 
 
+@pytest.mark.slow
 def test_concurrent_saves_lose_no_cluster(tmp_path: Path) -> None:
     def save(program: str) -> None:
         for number in range(8):
@@ -263,6 +264,7 @@ def test_default_values_are_not_written() -> None:
     assert table_of(saved_cluster) == {"name": "X", "addresses": ["a"]}
 
 
+@pytest.mark.slow
 @given(st.text(max_size=80))
 def test_any_text_parses_or_reports_error(text: str) -> None:
     try:

@@ -231,6 +231,7 @@ def test_choices_keep_their_order() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_concurrent_changes_lose_no_setting(tmp_path: Path) -> None:
     changes: list[tuple[tuple[str, ...], object]] = [
         (("window", "theme"), "dark"),

@@ -14,6 +14,7 @@ from tests.core.journal.stream import NS, START_NS, ObservationStream
 from tests.support.waiting import until
 
 
+@pytest.mark.slow
 async def test_notes_are_saved_and_deleted_while_recording(tmp_path: Path) -> None:
     path = tmp_path / "some.journal"
     kept_note = new_note("kept", START_NS, START_NS)

@@ -99,6 +99,7 @@ def test_large_journals_end_with_equal_shares(create: Callable[[int], SharingJou
     assert free_beside(tmp_path) >= GIB
 
 
+@pytest.mark.slow
 def test_journal_that_is_no_longer_recorded_frees_nothing(create: Callable[[int], SharingJournal]) -> None:
     quiet_journal = create(2)
     closed_journal = create(2)
@@ -108,6 +109,7 @@ def test_journal_that_is_no_longer_recorded_frees_nothing(create: Callable[[int]
         quiet_journal.retain()
 
 
+@pytest.mark.slow
 def test_large_observations_trigger_checkpoint(tmp_path: Path) -> None:
     appender = JournalAppender(tmp_path / "a.journal", a_run())
     stream = ObservationStream()

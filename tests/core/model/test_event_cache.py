@@ -1,5 +1,6 @@
 """The memory budget of the event cache."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -9,6 +10,7 @@ from helios_desktop.core.model.observation import Kind, Observation
 from helios_protocol.messages import ServerError
 
 
+@pytest.mark.slow
 @given(st.lists(st.sampled_from([1, 100, 5_000, 20_000]), min_size=20, max_size=60))
 def test_cache_never_exceeds_its_budget(sizes: list[int]) -> None:
     cache = EventCache(max_bytes=50_000)

@@ -141,6 +141,7 @@ async def test_suspend_is_not_clock_change() -> None:
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("by_ns", [HOURS_NS, -HOURS_NS])
 async def test_recording_continues_after_a_clock_change(appender: JournalAppender, by_ns: int) -> None:
     machine = MonitorWithClock(appender)

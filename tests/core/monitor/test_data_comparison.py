@@ -63,6 +63,7 @@ async def test_compaction_between_two_hashes_is_no_difference() -> None:
     assert cluster.incidents == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("compact_revision", [1, 8])
 @pytest.mark.parametrize(("applied_index", "differs"), [(20, True), (17, False), (0, False)])
 async def test_lower_revision_is_a_difference_unless_it_is_lag(

@@ -358,6 +358,7 @@ async def recording(config: ClusterConfig, folder: Path) -> AsyncIterator[Monito
         yield monitors[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("saved_id", "name"), [("", "prod"), ("p", "other name")])
 async def test_history_is_renamed_only_with_saved_cluster(tmp_path: Path, saved_id: str, name: str) -> None:
     addresses = parse_addresses("localhost:1")
@@ -370,6 +371,7 @@ async def test_history_is_renamed_only_with_saved_cluster(tmp_path: Path, saved_
     assert history.key.owner == parse_key([], "p").owner
 
 
+@pytest.mark.slow
 async def test_recorder_does_not_continue_gui_history(tmp_path: Path) -> None:
     await record(tmp_path / "window.journal")
     config = ClusterConfig("prod", parse_addresses("localhost:1"), Credentials(), saved_id="p", is_unattended=True)
@@ -377,6 +379,7 @@ async def test_recorder_does_not_continue_gui_history(tmp_path: Path) -> None:
         assert monitor.recording_path == journal_of(config, tmp_path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("ahead_days", "differs"), [((9, 9), "yes"), ((9, 0), "")])
 async def test_date_is_suspect_only_if_no_server_agrees(
     tmp_path: Path, ahead_days: tuple[int, int], differs: str
@@ -393,6 +396,7 @@ async def test_date_is_suspect_only_if_no_server_agrees(
     assert list_journals(tmp_path)[0].about["clock_differs"] == differs
 
 
+@pytest.mark.slow
 async def test_damaged_history_by_address_is_replaced_in_place(tmp_path: Path) -> None:
     describe(path := await record(tmp_path / "profile-p.journal"), cluster="prod")
     zero_page(path, "chunk")

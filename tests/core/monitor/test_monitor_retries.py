@@ -65,6 +65,7 @@ async def until_phase(monitor: Monitor, phase: Phase) -> None:
     )
 
 
+@pytest.mark.slow
 async def test_member_that_seemed_not_to_be_etcd_is_asked_again(tmp_path: Path) -> None:
     async with (
         FakeMember(GRPCError(Status.UNIMPLEMENTED, "404"), status_of(1)).serving() as member,

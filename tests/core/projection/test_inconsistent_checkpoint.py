@@ -55,6 +55,7 @@ def test_monitor_continues_from_any_checkpoint_of_a_recorder(source: str) -> Non
     assert resume_count > 100
 
 
+@pytest.mark.slow
 def test_inconsistency_that_shows_only_later_is_repaired(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     _before, state, following = real("etcd")
     # Only a tick after the next message reads the counts of an idle connection.

@@ -54,6 +54,7 @@ def test_reducer_never_raises(recording: list[Observation]) -> None:
         assert at == sorted(at)
 
 
+@pytest.mark.slow
 @examples(15)
 @given(recordings())
 def test_role_history_matches_the_state_at_each_time(recording: list[Observation]) -> None:

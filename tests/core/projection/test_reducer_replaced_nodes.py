@@ -75,6 +75,7 @@ def test_replaced_nodes_make_no_gap_and_no_warning_in_any_run() -> None:
         driver = restarted(driver)
 
 
+@pytest.mark.slow
 def test_old_list_of_a_removed_node_is_no_other_cluster() -> None:
     driver = restarted(replaced(watches_new=True))
     for _round in range(4):

@@ -21,6 +21,7 @@ from tests.support.reducer_driver import NS, ReducerDriver, types
 from tests.support.spec_messages import GATEWAY, SpecDriver, reconnect, restart
 from tests.support.spec_server import EXAMPLES
 from tests.support.timelines import build_live_timeline, rows_of
+from tests.tiers import slow_except
 
 
 @pytest.mark.parametrize(
@@ -77,7 +78,7 @@ def test_occasional_writes_keep_the_neutral_headline(pattern: list[int]) -> None
     assert set(headlines_while_writing(driver, pattern * 4)) == {"node1 is leader, term 5"}
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", slow_except(range(3), 0))
 def test_irregular_writes_do_not_alternate_the_headline(seed: int) -> None:
     rng = random.Random(seed)
 

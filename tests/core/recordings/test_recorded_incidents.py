@@ -34,6 +34,7 @@ def test_upgrade_keeps_duration_and_outage(tmp_path: Path) -> None:
     assert "stopped" in recorded.writes
 
 
+@pytest.mark.slow
 def test_upgrade_keeps_recorded_diagnosis(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     path = real_recording(tmp_path, "plain-follower-killed-for-good")
     monkeypatch.setattr(

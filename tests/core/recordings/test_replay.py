@@ -31,6 +31,7 @@ async def test_replay_has_the_last_live_state(tmp_path: Path, fake: FakeCluster)
     assert replay.state.nodes == fake.monitor.state.nodes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("closed_nodes", "shown_s"), [(NODES, 11), (NODES[2:], 14)])
 async def test_opens_at_last_report_only_if_all_disconnected(
     tmp_path: Path, closed_nodes: tuple[str, ...], shown_s: int
@@ -47,6 +48,7 @@ async def test_opens_at_last_report_only_if_all_disconnected(
     assert state.health.leader == "node1"
 
 
+@pytest.mark.slow
 async def test_last_run_that_saw_nothing_does_not_hide_the_cluster(tmp_path: Path) -> None:
     path = tmp_path / "a.journal"
     fake = await start_recorded_cluster(path)

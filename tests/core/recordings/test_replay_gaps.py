@@ -71,6 +71,7 @@ async def test_replay_skips_a_recording_gap(journal: JournalWithGaps) -> None:
     }
 
 
+@pytest.mark.slow
 async def test_no_checkpoint_is_written_while_observations_are_lost(journal: JournalWithGaps) -> None:
     fake = await journal.begin()
     appender = journal.appender

@@ -114,6 +114,7 @@ async def test_loss_of_the_leader_is_related_to_the_election(path: Path) -> None
         assert loss_number in [related.number for related in read_related_events(reader, election_number) or ()]
 
 
+@pytest.mark.slow
 async def test_event_that_is_not_stored_has_unknown_related_events(path: Path) -> None:
     with JournalReader(path) as reader:
         first = latest_events(reader, EventFilter(), 10_000)[-1]

@@ -76,6 +76,7 @@ async def test_cancelled_task_interrupts_its_thread_and_waits_for_it() -> None:
     assert interrupt_flags == [False, True]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("max_yield_s", "turn_s", "continues"), [(600.0, 0.1, False), (0.01, 600.0, True)])
 async def test_job_pauses_for_busy_loop_with_timeout(
     monkeypatch: pytest.MonkeyPatch, max_yield_s: float, turn_s: float, *, continues: bool

@@ -45,6 +45,7 @@ def test_exception_group_lists_its_members() -> None:
     assert traceback_text(group) == "ExceptionGroup\none of them: ValueError\none of them: TypeError\n"
 
 
+@pytest.mark.slow
 def test_long_traceback_is_shortened_in_the_middle() -> None:
     def again() -> None:
         again()

@@ -13,6 +13,7 @@ def bodies_of(name: str) -> list[object]:
     return [event.body for _t, _state, events in replay_etcd_capture(name) for event in events]
 
 
+@pytest.mark.slow
 def test_members_have_their_names_and_one_is_leader() -> None:
     state = state_at("leader_killed", 7)
     assert {node.id: (state.health.members[node.id].role, node.address) for node in state.nodes.values()} == {

@@ -159,6 +159,7 @@ async def _be_refused(http: aiohttp.ClientSession, seen: Seen) -> None:
     await seen.call(http, "get", "/admin/cluster/uptime")
 
 
+@pytest.mark.slow
 def test_openapi_document_has_exactly_the_routes(seen: Seen) -> None:
     assert seen.paths == set(seen.openapi["paths"])
 

@@ -217,6 +217,7 @@ async def test_fault_sends_one_update_per_client(served: RunningGateway) -> None
                 await ws.send_str("{}")
 
 
+@pytest.mark.slow
 async def test_removed_node_closes_sockets() -> None:
     async with serving(speed=50.0) as served, await served.open("node3") as ws:
         await served.fault(fault="remove", node="node3")

@@ -84,6 +84,7 @@ async def test_missing_service_is_reported_then_discovered(bus: str) -> None:
     await service.close()
 
 
+@pytest.mark.slow
 @needs_bus
 @pytest.mark.parametrize("fault", ["error", "empty reply", "wrong type", "silence"])
 async def test_service_errors_are_reported_and_recovered(bus: str, monkeypatch: pytest.MonkeyPatch, fault: str) -> None:

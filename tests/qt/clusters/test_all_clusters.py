@@ -140,6 +140,7 @@ async def test_dead_cluster_is_amber_single_gateway_is_not(window: MainWindow, h
     assert next(iter(cards)) is clusters[0]
 
 
+@pytest.mark.slow
 async def test_paused_cluster_card_shows_and_opens_live(window: MainWindow, host: FakeHost, live: FakeCluster) -> None:
     click(window.panels.header.pause)
     live.wait(1)

@@ -61,6 +61,7 @@ def test_every_setting_has_accessible_row(dialog: SettingsDialog) -> None:
         assert widget.accessibleDescription() == setting.about
 
 
+@pytest.mark.slow
 def test_change_applies_immediately_and_is_saved(dialog: SettingsDialog, live: LiveSettings) -> None:
     user.scroll_and_click(segments(dialog, THEME).buttons["light"])
     assert live.current.window.theme == "light"
@@ -74,6 +75,7 @@ def test_change_applies_immediately_and_is_saved(dialog: SettingsDialog, live: L
     assert dialog.isVisible()
 
 
+@pytest.mark.slow
 def test_unfinished_input_stays_while_another_setting_changes(dialog: SettingsDialog, live: LiveSettings) -> None:
     spin = number(dialog, DAYS)
     hours = dialog.rows["alerts", "quiet_hours"].control.widget
@@ -86,6 +88,7 @@ def test_unfinished_input_stays_while_another_setting_changes(dialog: SettingsDi
     assert hours.text() == "22:00"
 
 
+@pytest.mark.slow
 def test_reset_button_needs_change_and_shows_default(dialog: SettingsDialog, live: LiveSettings) -> None:
     row = dialog.rows[THEME]
     assert row.back.isHidden()
@@ -116,6 +119,7 @@ async def test_external_edit_updates_dialog_and_shows_errors(
     assert not dialog.problems.isVisible()
 
 
+@pytest.mark.slow
 def test_write_error_is_shown_and_the_control_is_reverted(dialog: SettingsDialog, live: LiveSettings) -> None:
     live.file.path.parent.mkdir()
     live.file.path.write_text("[window", "utf-8")
@@ -126,6 +130,7 @@ def test_write_error_is_shown_and_the_control_is_reverted(dialog: SettingsDialog
     assert live.file.path.read_text("utf-8") == "[window"
 
 
+@pytest.mark.slow
 def test_the_file_is_written_before_it_is_opened(
     dialog: SettingsDialog, live: LiveSettings, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -137,6 +142,7 @@ def test_the_file_is_written_before_it_is_opened(
     assert live.file.path.read_text("utf-8").startswith("# Changes take effect")
 
 
+@pytest.mark.slow
 def test_the_wheel_scrolls_the_page_and_changes_nothing(dialog: SettingsDialog, live: LiveSettings) -> None:
     for widget in (segments(dialog, THEME), number(dialog, DAYS)):
         user.turn_wheel(widget, -1)
@@ -225,6 +231,7 @@ def test_the_url_of_the_webhook_is_hidden(dialog: SettingsDialog) -> None:
     assert command.echoMode() is QLineEdit.EchoMode.Normal
 
 
+@pytest.mark.slow
 def test_weekdays_need_quiet_hours(dialog: SettingsDialog, live: LiveSettings) -> None:
     weekdays = dialog.rows["alerts", "quiet_days"]
     assert not weekdays.isVisible()

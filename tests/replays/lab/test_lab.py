@@ -36,7 +36,7 @@ SLOW_MISTAKES: Final = {
 """Known failures that apply instead at half the polling rate."""
 
 
-@pytest.mark.parametrize("name", slow_except(RUNS, "power-off-leader", "disk-hangs-leader"))
+@pytest.mark.parametrize("name", slow_except(RUNS, "power-off-leader"))
 def test_recorded_fault_has_no_false_statements(name: str) -> None:
     path = RECORDINGS / f"{name}{SUFFIX}"
     assert path.exists(), "run the fault, and keep its recording: see docs/contributing/labs.md"

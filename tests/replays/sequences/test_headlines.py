@@ -48,6 +48,7 @@ def test_delay_is_slow_replication_with_round_trip() -> None:
     assert "RTT 510\xa0ms" in incident.sentence
 
 
+@pytest.mark.slow
 def test_write_status_is_stable_via_one_follower() -> None:
     truth, rows, _history = replayed("go-follower-watched")
     stable_writes = [row.writes for row in rows if row.at < truth.faults[0].since]

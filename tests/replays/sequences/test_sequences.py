@@ -79,13 +79,8 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     slow_except(
         sorted(path.name.removesuffix(SUFFIX) for path in RECORDINGS.glob(f"*{SUFFIX}")),
         "go-leader-killed",
-        "go-leader-frozen",
-        "plain-all-restarted-without-data",
-        "plain-follower-cut-off",
         "plain-leader-killed",
         "plain-majority-lost",
-        "sidecar-leader-killed",
-        "sidecar-two-gateways-down-idle",
     ),
 )
 def test_history_of_a_recorded_sequence_is_true(name: str) -> None:

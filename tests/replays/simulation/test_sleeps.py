@@ -216,9 +216,7 @@ def test_sleep_cut_from_etcd_recording(name: str, position: float, length_s: flo
     assert not false_claims(cut_recording(name, position, length_s))
 
 
-@pytest.mark.parametrize(
-    "name", slow_except(REGRESSIONS, "late network", "fault on both sides", "restart found on waking")
-)
+@pytest.mark.parametrize("name", slow_except(REGRESSIONS, "late network", "fault on both sides"))
 def test_known_plan(name: str) -> None:
     assert not false_claims(SleepRun(REGRESSIONS[name]).comparison)
 
@@ -243,6 +241,7 @@ def test_outage_on_both_sides_is_announced_once() -> None:
     assert max(fired_ns) < run.since_ns
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("cuts_s", "sleeps_s"),
     [
@@ -267,6 +266,7 @@ def test_fault_keeps_each_sleep(cuts_s: list[tuple[float, float]], sleeps_s: lis
     assert found_s == [pytest.approx(sleep, abs=1) for sleep in sleeps_s]
 
 
+@pytest.mark.slow
 def test_headline_and_resolved_alert_leave_out_the_sleep() -> None:
     run = SleepRun(REGRESSIONS["fault on both sides"]).comparison
     state = next(state for state in run.sleeper.states if state.now_ns > run.until_ns + 15 * NS)

@@ -46,6 +46,7 @@ async def test_command_lists_clusters(
     assert f"{url}/clusters/orders, {url}/clusters/eu%2Fbill%20ing" in output
 
 
+@pytest.mark.slow
 async def test_api_needs_cluster_name(recorder: Gateway) -> None:
     url = recorder.ports[""].url
     with pytest.raises(api.ConnectError, match="several clusters"):

@@ -47,6 +47,7 @@ async def test_hung_dns_lookups_are_isolated_and_deduplicated(
     assert sorted(queried_hosts) == sorted([*names, "webhook"])
 
 
+@pytest.mark.slow
 async def test_long_work_in_threads_delays_no_other(released: threading.Event) -> None:
     isolate_blocking_calls(asyncio.get_running_loop())
     blocked_jobs = asyncio.gather(*(asyncio.to_thread(released.wait, 30) for _request in range(40)))

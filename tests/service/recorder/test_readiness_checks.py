@@ -161,6 +161,7 @@ async def test_not_ready_while_the_webhook_fails(
         assert cluster_of(gateway).readiness().due["webhook"] > 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("line", ['webhok = "https://chat/SECRET"', "webhook = https://chat/SECRET"])
 async def test_invalid_settings_fail_delivery_check(orders: ClusterConfig, tmp_path: Path, line: str) -> None:
     (tmp_path / "settings.toml").write_text(f"[alerts]\n{line}\n")

@@ -1,5 +1,7 @@
 """Tests for peer link states, using recordings of real etcd clusters."""
 
+import pytest
+
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.health.connectivity import PeerLink, peer_links
 from helios_desktop.core.model.observation import Kind
@@ -7,6 +9,7 @@ from helios_desktop.core.projection.reducer import apply_observation
 from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 
 
+@pytest.mark.slow
 def test_send_only_member_has_no_working_link() -> None:
     state = ClusterState()
     link_states = set[PeerLink]()

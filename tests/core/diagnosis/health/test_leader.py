@@ -113,6 +113,7 @@ def test_leader_of_half_of_the_members_cannot_write() -> None:
     assert health.members["node1"].reachability is Reachability.UNKNOWN
 
 
+@pytest.mark.slow
 def test_leader_whose_gateway_is_down_still_leads_its_term() -> None:
     driver = monitored_driver(*THREE)
     driver.phase("node1", Phase.BACKOFF, Cause.REFUSED)

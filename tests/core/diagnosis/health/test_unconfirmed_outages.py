@@ -124,6 +124,7 @@ def test_outage_restored_if_nodes_return_before_gateways(late_s: int) -> None:
     assert row.incident.withdrawn_outages == ()
 
 
+@pytest.mark.slow
 def test_outage_retracted_despite_data_gap() -> None:
     cluster = in_alarm()
     cluster.fail(["node1"])

@@ -12,6 +12,7 @@ HEADLINE = "Unrecognized leader ID"
 ADDRESS = "localhost:8001"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("nodes", "name", "shown"),
     [(THREE, ADDRESS, ADDRESS), (("node3",), "{m}\x1b", "{m}\\x1b"), (("node3",), "x" * 900, "x" * 59 + "…")],

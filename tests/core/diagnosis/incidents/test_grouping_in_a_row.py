@@ -50,6 +50,7 @@ def test_restarts_in_turn_are_each_a_warning() -> None:
     assert faults == [("stopped", "b", Severity.WARNING), ("stopped", "c", Severity.WARNING)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("cause", "headline"),
     [

@@ -30,6 +30,7 @@ def test_member_is_stopped_also_if_its_ssh_host_has_the_same_name() -> None:
     assert [(incident.cause, incident.nodes) for incident in cluster.incidents] == [("stopped", ("a",))]
 
 
+@pytest.mark.slow
 def test_incident_names_the_new_leader_after_its_second_fault() -> None:
     cluster = FakeEtcdCluster()
     cluster.fail("c")
@@ -102,6 +103,7 @@ def test_crash_loop_ends_with_its_last_restart(interval_s: int) -> None:
     assert 0 <= loop.until_ns - last_ns <= 4 * NS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("failed", "affected_nodes"), [(6, ("c",)), (0, ("a", "b", "c"))])
 def test_write_timeouts_do_not_mark_peers_slow(failed: int, affected_nodes: tuple[str, ...]) -> None:
     cluster = FakeEtcdCluster()

@@ -31,6 +31,7 @@ def test_late_uptime_adds_no_fault(delay_s: int, has_uptime: bool) -> None:
     assert fault_count(cluster) == 1
 
 
+@pytest.mark.slow
 def test_second_restart_is_a_fault() -> None:
     cluster = recovered_cluster(has_uptime=True)
     cluster.run(60)

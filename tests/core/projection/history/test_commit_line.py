@@ -61,7 +61,7 @@ def fail_over(seed: int, fault: str, nodes: int, period_s: int, watched: str) ->
 
 
 @pytest.mark.parametrize("seed", [1, pytest.param(2, marks=pytest.mark.slow)])
-@pytest.mark.parametrize("watched", ["all", "followers", "one follower"])
+@pytest.mark.parametrize("watched", ["all", pytest.param("followers", marks=pytest.mark.slow), "one follower"])
 @pytest.mark.parametrize(("nodes", "period_s"), [(3, 5), pytest.param(5, 1, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("fault", FAULTS)
 def test_failover_leaves_no_gap(seed: int, fault: str, nodes: int, period_s: int, watched: str) -> None:

@@ -1,8 +1,11 @@
 """Tests for detecting members that commit entries without applying them."""
 
+import pytest
+
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
+@pytest.mark.slow
 def test_member_that_applies_nothing_is_one_incident() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("c", applies=False)

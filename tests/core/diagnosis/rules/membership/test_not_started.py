@@ -1,9 +1,12 @@
 """Tests for detecting members that were added but never started."""
 
+import pytest
+
 from helios_desktop.core.model.health import Health
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
+@pytest.mark.slow
 def test_new_member_is_planned_work_for_a_minute() -> None:
     cluster = FakeEtcdCluster()
     cluster.load.more_members.append({"ID": "9", "peerURLs": ["http://d:2"]})

@@ -5,6 +5,7 @@ import pytest
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("apart_s", "is_lossy"), [(5, True), (25, False)])
 def test_follower_that_drops_out_twice_in_20_s_loses_packets(apart_s: int, *, is_lossy: bool) -> None:
     cluster = FakeEtcdCluster()
