@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState
+from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, RoleSpan
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.health import ClusterHealth, Finding, Health, MemberHealth, Reachability
 from helios_desktop.core.model.member_report import Capabilities, Measurement, Role, Sourced
@@ -11,6 +11,7 @@ from helios_desktop.core.model.observation import Kind, Observation, Phase
 from helios_desktop.core.text.formatting import UNKNOWN, TimeStyle
 from helios_desktop.qt.status.card_text import Card, CardValue, cards_of
 from helios_protocol.messages import Snapshot
+from helios_protocol.timestamps import DAY_NS
 from helios_protocol.topics import Topic
 from tests.support.fakes import NS, FakeCluster
 from tests.support.recordings import NODES, advance_cluster
@@ -242,4 +243,63 @@ def test_unknown_role_is_shown_verbatim(live: FakeCluster) -> None:
 
     card = follower_card(live.monitor.state)
     assert card.state == "Witness"
+    assert not card.is_past
+
+
+@pytest.mark.parametrize(("age_ns", "note"), [(5 * NS, "since 00:00:00"), (2 * DAY_NS, "for 2\xa0d")])
+def test_old_leadership_shows_length_instead_of_time(age_ns: int, note: str) -> None:
+    health = ClusterHealth(
+        members={"a": MemberHealth("a", Role.LEADER, Reachability.REACHABLE)}, leader_since_ns=DAY_NS
+    )
+
+    (card,) = cards_of(ClusterState(nodes={"a": NodeState("a")}), health, DAY_NS + age_ns, TimeStyle.UTC)
+
+    assert card.note == note
+
+
+def test_brief_prefers_cause_then_note_then_lag() -> None:
+    card = Card("a", "dot", "Follower", values=(CardValue("Term", "4"), CardValue("Lag", "7")))
+
+    assert card.brief == "lag 7"
+    assert card._replace(note="3 s ago").brief == "3 s ago"
+    assert card._replace(note="3 s ago", cause_parts=("slow", "90 ms")).brief == "slow"
+    assert card._replace(role=Role.LEADER).brief == ""
+    assert card._replace(values=(CardValue("Lag", UNKNOWN),)).brief == ""
+    assert card._replace(values=(CardValue("Lag", "7", is_old=True),)).brief == ""
+
+
+def test_cards_keep_last_known_state(live: FakeCluster) -> None:
+    advance_cluster(live, 5)
+    advance_cluster(live, 20, nodes=("node1", "node2"))
+    for node in NODES:
+        live.sent_subscribe(node, frozenset())
+    live.wait(12)
+    state = live.monitor.state
+
+    cards = cards_of(state, state.health, state.now_ns, TimeStyle.UTC)
+    assert [card.state for card in cards] == ["was leader", "was follower", "was not responding"]
+    assert [card.symbol for card in cards] == ["star_outline", "dot_outline", "question"]
+
+    cards = cards_of(replace(state, open_incidents=()), state.health, state.now_ns, TimeStyle.UTC)
+    assert cards[2].state == "was unreachable"
+
+    # Only node3 fell silent.
+    for span, expected in (
+        (RoleSpan(Role.FOLLOWER, 4, NS, Reachability.PARTITIONED), "was partitioned"),
+        (RoleSpan(Role.LEADER, 3, NS), "Unknown"),  # node1 has led since
+        (RoleSpan(None, None, NS), "Unknown"),
+    ):
+        assert follower_card(replace(state, role_spans={"node2": (span,)})).state == expected
+
+
+def test_error_replaces_overdue_status(live: FakeCluster) -> None:
+    live.wait(1)
+    live.frame("node2", "error", {"error": "Disk full"})
+    assert follower_card(live.monitor.state).state == "Follower"
+
+    advance_cluster(live, 7, nodes=("node1", "node3"))
+    card = follower_card(live.monitor.state)
+    assert card.text == "node2: Error 8\xa0s ago, Disk full"
+    assert card.has_problem
+    assert card.symbol == "warning"
     assert not card.is_past

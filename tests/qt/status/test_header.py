@@ -21,20 +21,20 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.core.text.formatting import TimeStyle
 from helios_desktop.qt.navigation.view_context import ViewContext
-from helios_desktop.qt.status.header import Header, headline_of
+from helios_desktop.qt.status.header import RECORDER_NOT_MUTED, Header, headline_of
 from helios_desktop.qt.style import dimensions
 from helios_desktop.qt.style.theme import DARK, LIGHT, apply_style_sheet
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.heading import Headline
 from helios_desktop.qt.widgets.labels import Symbol
 from helios_gateway.simulation.engine.faults import Add, Start, Stop
-from helios_protocol.timestamps import NS
+from helios_protocol.timestamps import DAY_NS, NS
 from tests.support.fake_demo import FakeDemo
 from tests.support.fakes import FakeCluster, SpyMonitor
 from tests.support.qt.fakes import show
 from tests.support.qt.simulated import FakeDemoCluster
 from tests.support.qt.user import click
-from tests.support.recordings import start_recorded_cluster, wait_until_written
+from tests.support.recordings import advance_cluster, start_recorded_cluster, wait_until_written
 from tests.tools.gallery.clusters import GalleryCluster
 from tests.tools.gallery.states import EC2
 
@@ -79,7 +79,7 @@ async def test_join_and_restart_never_show_unknown(header: Header, view: ViewCon
 
 def test_healthy_headline(header: Header, view: ViewContext, live: FakeCluster) -> None:
     show(view, live.monitor)
-    advance(live, 60)
+    advance(live, 15)
     header.refresh()
 
     assert header.headline.text == "Healthy"
@@ -315,6 +315,9 @@ def test_paused_top_bar_differs_from_live(header: Header, view: ViewContext, liv
     assert "Nothing is recorded." in header.live.toolTip()
     assert header.live.property("health") == Health.HEALTHY
 
+    show(view, None)
+    assert not stop.isVisible()
+
 
 def test_paused_time_shows_date_after_midnight(header: Header, view: ViewContext, live: FakeCluster) -> None:
     show(view, live.monitor)
@@ -385,3 +388,136 @@ def test_one_gateway_becomes_available_in_place(header: Header, view: ViewContex
     assert symbol.pixmap().toImage() != ring
     assert header.heading.title.x() == title_x
     assert not header.why.isVisible()
+
+
+def test_unmute_button_adapts_to_room(header: Header, view: ViewContext, live: FakeCluster) -> None:
+    button = header.unmute
+    show(view, live.monitor)
+    assert not button.isVisible()
+
+    header.show_mute(live.now_ns + DAY_NS)
+    assert button.text() == "Alerts muted until 15 Nov 22:13"
+
+    header.show_mute(live.now_ns + 600 * NS)
+    assert button.isVisible()
+    assert "Alerts are muted until 22:23. Click to unmute them." in button.toolTip()
+    for width, text in ((800, ""), (1000, "until 22:23"), (1280, "Alerts muted until 22:23")):
+        header.resize(width, header.height())
+        assert button.text() == text
+        assert button.accessibleName() == "Alerts muted until 22:23"
+        assert not button.icon().isNull()
+
+    view.navigator.pause()
+    assert button.text() == "until 22:23"
+
+    header.show_mute(None)
+    assert not button.isVisible()
+
+
+def test_mute_does_not_cover_recorder(
+    header: Header, view: ViewContext, live: FakeCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(SpyMonitor, "is_relayed", True)
+    show(view, live.monitor)
+
+    header.show_mute(live.now_ns + 600 * NS)
+
+    assert header.unmute.text() == "Muted only here until 22:23"
+    assert RECORDER_NOT_MUTED in header.unmute.toolTip()
+
+
+async def test_replay_has_no_live_controls(
+    header: Header, view: ViewContext, live: FakeCluster, tmp_path: Path
+) -> None:
+    path = tmp_path / "calm.journal"
+    fake = await start_recorded_cluster(path)
+    fake.go_live()
+    await fake.monitor.close_recording()
+    show(view, live.monitor)
+    header.show_mute(live.now_ns + 600 * NS)
+
+    show(view, await open_replay(path, fake.monitor.config))
+    assert not header.unmute.isVisible()
+    assert not header.live.isVisible()
+    assert header.badge.text() == "DEMO RECORDING"
+
+    view.navigator.select_range((fake.now_s - 60, fake.now_s))
+    assert header.pause.text() == "Reset zoom"
+
+    click(header.pause)
+    assert header.pause.text() == "Close recording"
+
+    click(header.pause)
+    assert header.unmute.isVisible()
+
+
+@pytest.mark.parametrize(("colour", "fill"), [("#336699", QColor("#336699")), ("", DARK.band(Health.UNKNOWN).badge)])
+def test_production_badge_is_filled(header: Header, view: ViewContext, colour: str, fill: QColor) -> None:
+    config = ClusterConfig("Test", (parse_address("etcd://one"),), Credentials(), environment="PROD", colour=colour)
+
+    show(view, SpyMonitor(config, lambda: NS))
+
+    assert header.badge.text() == "PROD"
+    assert background_of(header, header.badge) == fill
+
+
+def test_warning_yields_to_explanation_of_fault(header: Header, view: ViewContext, live: FakeCluster) -> None:
+    """If only one of them fits, the warning is shown only while the cluster has no fault."""
+    live.wait(1)
+    live.frame("node2", "error", {"error": "The disk is nearly full, so the next snapshot may fail"})
+    header.resize(640, header.height())
+    show(view, live.monitor)
+    assert header.heading.warning.isVisible()
+    assert not header.heading.sentence.isVisible()
+
+    advance(live, 20, "node3")
+    header.refresh()
+    assert header.headline.warning
+    assert not header.heading.warning.isVisible()
+    assert header.heading.sentence.isVisible()
+
+
+def test_recent_connection_loss_waits_for_status(header: Header, view: ViewContext, live: FakeCluster) -> None:
+    """The remaining connection has eleven seconds after the latest loss to deliver a status."""
+    live.phase("node2", Phase.BACKOFF, Cause.TIMEOUT, attempt=1)
+    live.wait(5)
+    live.phase("node3", Phase.BACKOFF, Cause.TIMEOUT, attempt=1)
+    live.wait(11)
+    show(view, live.monitor)
+    assert header.headline == Headline(
+        "Lost connection to node2 and node3", "11\xa0s", "Connection timed out. Waiting for status updates."
+    )
+
+    live.wait(1)
+    header.refresh()
+    assert header.headline.text == "Unknown"
+    assert header.headline.sentence == "node2: Connection timed out. Write status unknown."
+
+
+def test_silence_during_outage_shows_last_report(header: Header, view: ViewContext, live: FakeCluster) -> None:
+    for node in ("node1", "node2"):
+        live.phase(node, Phase.BACKOFF, Cause.REFUSED, attempt=1)
+    advance_cluster(live, 11, leader="", term=5, nodes=("node3",))
+    live.wait(10)
+    show(view, live.monitor)
+    assert header.headline.text == "No node is responding"
+    assert header.headline.sentence == "node3 could not write at the last report, 22:13:31."
+
+    live.phase("node3", Phase.BACKOFF, Cause.REFUSED, attempt=1)
+    header.refresh()
+    assert header.headline.text == "Lost connection to all nodes"
+
+
+@pytest.mark.parametrize("first_leader", ["node1", ""], ids=["no_outage", "ended_outage"])
+def test_silence_during_split_brain_claims_no_outage(live: FakeCluster, first_leader: str) -> None:
+    advance_cluster(live, 10, leader=first_leader, term=5)
+    for period in range(2):
+        for node, leader in (("node1", "node1"), ("node3", "node1"), ("node2", "node2")):
+            live.status(node, leader=leader, term=6, commit=200_000 + period)
+        live.wait(5)
+    live.wait(5)
+    state = live.monitor.state
+
+    headline = headline_of(state, state.health, None, live.now_ns, TimeStyle.UTC)
+
+    assert headline.sentence == "The cluster was critical at the last report, 22:13:35."

@@ -5,11 +5,12 @@ from itertools import pairwise
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QPoint
-from PySide6.QtWidgets import QApplication, QLabel
+from PySide6.QtCore import QEvent, QPoint
+from PySide6.QtWidgets import QApplication, QLabel, QScrollArea, QWidget
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.member_colours import member_colours
+from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.status.card_text import Card, CardValue
@@ -160,7 +161,7 @@ async def test_restart_discards_old_uptime() -> None:
         assert state.health.members[node].is_lost or (state.nodes[node].uptime_ns or 0) <= 13 * 10**9
 
 
-def texts_on(card: NodeCard) -> list[str]:
+def texts_on(card: QWidget) -> list[str]:
     """Return the card's visible texts, asserting that none is clipped."""
     for _level in range(5):  # each nested layout needs its own pass
         QApplication.sendPostedEvents()
@@ -297,3 +298,70 @@ def test_narrow_cards_keep_numbers_apart(nodes: NodeCards, view: ViewContext, li
         for left, right in pairwise(numbers):
             distance = right.mapToGlobal(QPoint()).x() - left.mapToGlobal(QPoint()).x()
             assert distance - left.sizeHint().width() >= 13, width
+
+
+def test_removed_cards_disappear(nodes: NodeCards, view: ViewContext, live: FakeCluster) -> None:
+    show(view, live.monitor)
+    nodes.refresh()
+
+    show(view, Ring(names=("node1", "other")).fake.monitor)
+    nodes.refresh()
+    assert [card.card.node for card in nodes.findChildren(NodeCard) if card.isVisible()] == ["node1", "other"]
+
+    QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
+    assert len(nodes.findChildren(NodeCard)) == 2
+
+
+def count_in_view(nodes: NodeCards) -> int:
+    """Return the number of cards that can be seen without scrolling."""
+    texts_on(nodes)
+    (area,) = nodes.findChildren(QScrollArea)
+    return sum(card.geometry().bottom() < area.height() for card in nodes.cards.values())
+
+
+def test_compact_cards_scroll_and_name_losses(nodes: NodeCards, view: ViewContext) -> None:
+    ring = Ring(8)
+    ring.down = frozenset({"node8"})
+    ring.fake.phase("node8", Phase.BACKOFF, Cause.REFUSED, attempt=1)
+    ring.beat(2)
+    nodes.resize(420, 400)
+    nodes.stack(300)
+    show(view, ring.fake.monitor)
+    assert count_in_view(nodes) == 8
+    assert nodes.losses.text() == ""
+
+    nodes.stack(150)
+    assert count_in_view(nodes) == 4
+    assert nodes.sizeHint().height() <= 150
+    assert nodes.losses.isVisible()
+    assert nodes.losses.text() == "node8 unreachable"
+
+    nodes.stack(150, reserve_px=200)
+    assert count_in_view(nodes) == 7
+
+
+def test_compact_cards_share_column_titles(nodes: NodeCards, view: ViewContext, live: FakeCluster) -> None:
+    nodes.stack(100)
+    show(view, live.monitor)
+    heading = nodes.losses.parentWidget()
+    assert heading is not None
+
+    counts = []
+    for width in range(360, 210, -15):
+        nodes.resize(width, 100)
+        titles = texts_on(heading)
+        name, state, *values = texts_on(nodes.cards["node1"])
+        assert (name, state) == ("node1", "Leader")
+        assert values == [{"Term": "4", "Commit": "104,221", "Lag": "0"}[title] for title in titles]
+        assert left_edges(heading) == left_edges(nodes.cards["node1"])[2:]
+        counts.append(len(titles))
+    assert counts[0] == 3 > counts[-1]
+
+    nodes.stack(600)
+    assert not heading.isVisible()
+    assert "Term" in texts_on(nodes.cards["node1"])
+
+
+def left_edges(widget: QWidget) -> list[int]:
+    labels = (label for label in widget.findChildren(QLabel) if label.isVisible() and label.text())
+    return [label.mapToGlobal(QPoint()).x() for label in labels]

@@ -6,13 +6,15 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 from PySide6.QtWidgets import QApplication, QLabel
+from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.projection.node_values import NodeContext, Panel, only_monitored_node
 from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.status.card_text import Card, panels_of
-from helios_desktop.qt.status.node_cards import NodeCard
+from helios_desktop.qt.status.node_cards import NodeCard, NodeCards
 from helios_desktop.qt.window.gateway_offer import GatewayDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import NS
@@ -46,16 +48,35 @@ async def watch(window: MainWindow, fake: FakeCluster, size: tuple[int, int] = (
     return window.panels.nodes.panels
 
 
-def visible_panels(window: MainWindow) -> list[Panel]:
-    return [key for key in Panel if key in window.panels.nodes.panels and window.panels.nodes.panels[key].isVisible()]
+@pytest.fixture
+def nodes(qtbot: QtBot, view: ViewContext) -> NodeCards:
+    """Return a visible column of cards with room for all panels."""
+    cards = NodeCards(view, can_add=lambda: True)
+    qtbot.addWidget(cards)
+    cards.stack(600, has_panels=True)
+    cards.resize(420, 600)
+    cards.show()
+    return cards
+
+
+def show_cards(nodes: NodeCards, view: ViewContext, fake: FakeCluster) -> dict[Panel, NodeCard]:
+    show(view, fake.monitor)
+    nodes.refresh()
+    for _level in range(5):  # each nested layout needs its own pass
+        QApplication.sendPostedEvents()
+    return nodes.panels
+
+
+def visible_panels(nodes: NodeCards) -> list[Panel]:
+    return [key for key in Panel if key in nodes.panels and nodes.panels[key].isVisible()]
 
 
 def text_on(card: NodeCard) -> str:
     return " ".join(" ".join(label.text() for label in card.findChildren(QLabel) if label.isVisible()).split())
 
 
-async def test_panels_show_the_example_messages(window: MainWindow) -> None:
-    panels = await watch(window, connect())
+def test_panels_show_the_example_messages(nodes: NodeCards, view: ViewContext) -> None:
+    panels = show_cards(nodes, view, connect())
 
     assert {key: text_on(panel) for key, panel in panels.items()} == {
         Panel.PEERS: "Peers not monitored Add addresses… node2, node3",
@@ -64,40 +85,44 @@ async def test_panels_show_the_example_messages(window: MainWindow) -> None:
         Panel.LATENCY: "Latency append_entries Average 2.5 ms Minimum 1 ms Maximum 10 ms Calls 1,000",
         Panel.GATEWAY: "Gateway gw:8080 Round trip — Dropped — Malformed 0",
     }
-    assert text_on(window.panels.nodes.cards["node1"]) == "node1 Leader Term 5 Commit 1,000 Applied 1,000 Lag 0"
+    assert text_on(nodes.cards["node1"]) == "node1 Leader Term 5 Commit 1,000 Applied 1,000 Lag 0"
 
 
-async def test_one_node_cluster_may_be_called_like_a_panel(window: MainWindow) -> None:
-    await watch(window, connect(node_id="Uptime", leader="Uptime", peers=[]))
+def test_one_node_cluster_may_be_called_like_a_panel(nodes: NodeCards, view: ViewContext) -> None:
+    show_cards(nodes, view, connect(node_id="Uptime", leader="Uptime", peers=[]))
 
-    assert list(window.panels.nodes.cards) == ["Uptime"]
-    assert visible_panels(window) == STATUS_PANELS
+    assert list(nodes.cards) == ["Uptime"]
+    assert visible_panels(nodes) == STATUS_PANELS
 
 
-async def test_several_gateways_have_no_panels(window: MainWindow, live: FakeCluster) -> None:
-    await watch(window, live)
-    assert not visible_panels(window)
+def test_several_gateways_have_no_panels(nodes: NodeCards, view: ViewContext, live: FakeCluster) -> None:
+    show_cards(nodes, view, live)
+    assert not visible_panels(nodes)
 
 
 async def test_panels_without_room_are_dropped_from_the_end(window: MainWindow) -> None:
     fake = connect()
     await watch(window, fake, (1280, 660))
-    assert visible_panels(window) == [Panel.PEERS, Panel.SNAPSHOT, Panel.UPTIME]
+    assert visible_panels(window.panels.nodes) == [Panel.PEERS, Panel.SNAPSHOT, Panel.UPTIME]
 
     await watch(window, fake, (800, 600))
-    assert visible_panels(window) == [Panel.PEERS]
+    assert visible_panels(window.panels.nodes) == [Panel.PEERS]
     assert "Uptime 1 d" in text_on(window.panels.nodes.cards["node1"])
 
 
-@pytest.mark.parametrize("size", [(1280, 800), (800, 600)])
+@pytest.mark.parametrize(("width", "max_px"), [(420, 600), (800, None)], ids=["column", "row"])
 @pytest.mark.parametrize(
-    "nodes",
+    "names",
     [[f"node{number}" for number in range(2, 60)], [f"{'host-' * 11}{number:05}" for number in range(6)]],
     ids=["many", "long"],
 )
-async def test_peers_wrap_with_leader_first(window: MainWindow, nodes: Sequence[str], size: tuple[int, int]) -> None:
-    node, *peers = nodes
-    panels = await watch(window, connect(node_id=node, state="Follower", leader=peers[-1], peers=peers), size)
+def test_peers_wrap_with_leader_first(
+    nodes: NodeCards, view: ViewContext, names: Sequence[str], width: int, max_px: int | None
+) -> None:
+    node, *peers = names
+    nodes.stack(max_px, has_panels=True)
+    nodes.resize(width, 600)
+    panels = show_cards(nodes, view, connect(node_id=node, state="Follower", leader=peers[-1], peers=peers))
 
     card = panels[Panel.PEERS]
     (label,) = (label for label in card.findChildren(QLabel) if "\n" in label.text() and label.isVisible())
@@ -128,7 +153,8 @@ async def test_keyboard_reaches_and_opens_panels(window: MainWindow) -> None:
     user.press(window, "Return")
     await settle(window)
     assert window.view.node == "node1"
-    assert visible_panels(window) == [Panel.PEERS]
+    assert window.panels.nodes.cards["node1"].hasFocus()
+    assert visible_panels(window.panels.nodes) == [Panel.PEERS]
 
     user.click(panels[Panel.PEERS])
     (dialog,) = window.findChildren(GatewayDialog)
@@ -139,22 +165,22 @@ async def test_keyboard_reaches_and_opens_panels(window: MainWindow) -> None:
 @pytest.mark.parametrize(
     ("topic", "key"), [(Topic.SNAPSHOT, Panel.SNAPSHOT), (Topic.UPTIME, Panel.UPTIME), (Topic.LATENCY, Panel.LATENCY)]
 )
-async def test_unsubscribed_panel_is_turned_off(window: MainWindow, topic: Topic, key: Panel) -> None:
+def test_unsubscribed_panel_is_turned_off(nodes: NodeCards, view: ViewContext, topic: Topic, key: Panel) -> None:
     fake = connect()
     fake.sent_subscribe(GATEWAY, ALL_TOPICS - {topic})
-    panels = await watch(window, fake)
+    panels = show_cards(nodes, view, fake)
 
     links = {key: link.text() for key, panel in panels.items() for link in panel.links if link.isVisible()}
     assert links == {key: "Turned off"}
 
 
-async def test_lost_connection_dims_panels_and_keeps_last_leader(window: MainWindow) -> None:
+def test_lost_connection_dims_panels_and_keeps_last_leader(nodes: NodeCards, view: ViewContext) -> None:
     fake = connect(state="Follower", leader="node2")
     fake.frame(GATEWAY, "status", EXAMPLES["status"] | {"state": "Follower", "leader": "node3", "term": 6})
     fake.wait(2)
     fake.phase(GATEWAY, Phase.BACKOFF, Cause.REFUSED, attempt=1)
     fake.wait(20)
-    panels = await watch(window, fake)
+    panels = show_cards(nodes, view, fake)
 
     assert all(value.is_old for key in STATUS_PANELS for value in panels[key].card.values)
     assert panels[Panel.PEERS].card.cause == "node3 (was leader), node2"
@@ -201,14 +227,14 @@ def test_latency_of_a_deposed_leader_is_dimmed() -> None:
     assert [value.is_old for value in panel_contents(fake.monitor.state)[Panel.LATENCY].values] == [True] * 4
 
 
-async def test_old_value_is_shown_faint(window: MainWindow) -> None:
+def test_old_value_is_shown_faint(nodes: NodeCards, view: ViewContext) -> None:
     fake = connect()
-    panel = (await watch(window, fake))[Panel.LATENCY]
+    panel = show_cards(nodes, view, fake)[Panel.LATENCY]
     label = next(label for label in panel.findChildren(QLabel) if label.text() == panel.card.values[0].text)
     assert label.property("kind") != "faint"
 
     fake.frame(GATEWAY, "status", EXAMPLES["status"] | {"state": "Follower", "leader": "node3", "term": 6})
-    await watch(window, fake)
+    show_cards(nodes, view, fake)
 
     assert label.property("kind") == "faint"
 
@@ -255,7 +281,7 @@ async def test_latency_panel_follows_the_graph(window: MainWindow) -> None:
     assert text_on(panels[Panel.LATENCY]).startswith("Latency vote Average 7 ms")
 
 
-async def test_cumulative_latency_says_since_start(window: MainWindow) -> None:
+def test_cumulative_latency_says_since_start(nodes: NodeCards, view: ViewContext) -> None:
     fake = connect()
     total_ms = 2500.0
     for period in range(1, 20):
@@ -265,7 +291,7 @@ async def test_cumulative_latency_says_since_start(window: MainWindow) -> None:
         fake.frame(GATEWAY, "status", EXAMPLES["status"])
         fake.frame(GATEWAY, "latency", {"aggregated": {"append_entries": stats}})
         fake.wait(5)
-    panels = await watch(window, fake)
+    panels = show_cards(nodes, view, fake)
 
     assert text_on(panels[Panel.LATENCY]).startswith("Latency append_entries since start")
 
@@ -296,13 +322,13 @@ async def test_panels_show_the_selected_time_of_a_recording(window: MainWindow, 
     assert window.panels.side.title.text().startswith("node2")
 
 
-async def test_etcd_member_has_no_panels(window: MainWindow) -> None:
+def test_etcd_member_has_no_panels(nodes: NodeCards, view: ViewContext) -> None:
     fake = FakeCluster("etcd://127.0.0.1:12379", start_s=START_NS / NS)
     for observation in observations("leader_killed"):
         if observation.observer == "127.0.0.1:12379" and observation.received_ns < START_NS + 5 * NS:
             fake.now_s = observation.received_ns / NS
             fake.see(observation)
-    await watch(window, fake)
+    show_cards(nodes, view, fake)
 
-    assert only_monitored_node(window.view.state) is not None
-    assert not set(visible_panels(window)) & set(STATUS_PANELS)
+    assert only_monitored_node(view.state) is not None
+    assert not set(visible_panels(nodes)) & set(STATUS_PANELS)
