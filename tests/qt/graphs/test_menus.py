@@ -75,7 +75,6 @@ def test_context_menu_enlarge_remove(panel: GraphsPanel) -> None:
         assert not panel.findChildren(QMenu)
 
 
-@pytest.mark.slow
 async def test_copy_uses_hovered_or_first_graph(panel: GraphsPanel, actions: GraphActions) -> None:
     commands = {action.title: action for action in actions.create_actions()}
     clipboard = QApplication.clipboard()
@@ -124,22 +123,20 @@ def test_more_graphs_menu_shows_time_of_values(panel: GraphsPanel) -> None:
 
 
 def test_menu_selects_scale(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
-    run(live, 10)
-    show(panel.view, live.monitor)
-
     for title, is_log in (("Logarithmic", True), ("Linear", False), ("Automatic", True)):
         user.choose_in(actions.menu(graph(panel)), "Scale", title)
         assert graph(panel).axis.is_log is is_log
+        (scales,) = actions.menu(graph(panel)).findChildren(QMenu)
+        assert [scale.text() for scale in scales.actions() if scale.isChecked()] == [title]
         run(live, 1, p99_ms=900)
 
 
 def test_custom_threshold_is_per_cluster(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
-    run(live, 10)
-    show(panel.view, live.monitor)
-
     user.choose_in(actions.menu(graph(panel)), "Threshold")
     (dialog,) = panel.findChildren(ThresholdDialog)
+    assert not dialog.remove.isEnabled()
     user.fill(dialog.value, "3,5\r")
+    assert not any(child.isVisible() for child in panel.findChildren(ThresholdDialog))
     assert graph(panel).reading.is_high is True
     assert ("slow above 3.5\xa0ms" in labels(panel)) is True
 
@@ -150,16 +147,20 @@ def test_custom_threshold_is_per_cluster(panel: GraphsPanel, live: FakeCluster, 
 
     show(panel.view, live.monitor)
     user.choose_in(actions.menu(graph(panel)), "Threshold")
-    user.click(panel.findChildren(ThresholdDialog)[-1].remove)
+    dialog = panel.findChildren(ThresholdDialog)[-1]
+    assert dialog.value.value() == 3.5
+    user.click(dialog.remove)
     assert not graph(panel).reading.is_high
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("actions")
 def test_menu_button_opens_graph_menu(panel: GraphsPanel) -> None:
-    user.click(panel.labels.title_of(panel.graphs[1]).menu_button)
+    button = panel.labels.title_of(panel.graphs[1]).menu_button
+    panel.move(-400, 0)  # otherwise the edge of the screen places the menu
+    user.click(button)
     menu = QApplication.activePopupWidget()
     assert isinstance(menu, QMenu)
+    assert menu.geometry().right() == pytest.approx(button.mapToGlobal(button.rect().topRight()).x(), abs=2)
 
     user.choose_in(menu, "Remove")
     assert titles(panel) == ["Latency p99"]

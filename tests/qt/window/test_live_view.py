@@ -15,12 +15,15 @@ from tests.support.fakes import NS, FakeCluster
 from tests.support.qt import user
 from tests.support.qt.fakes import show
 from tests.support.qt.graphs import ensure_drawn, legend, pixel_at_time, run, stack
+from tests.support.recordings import advance_cluster
 from tests.support.waiting import until
 
 
 @pytest_asyncio.fixture
 async def window(hidden_window: MainWindow, live: FakeCluster) -> MainWindow:
-    run(live, 90)
+    advance_cluster(live, 50)
+    run(live, 10)
+    hidden_window.panels.charts.gesture.setInterval(0)
     hidden_window.resize(1_280, 800)
     hidden_window.show()
     hidden_window.activateWindow()
@@ -58,13 +61,14 @@ def lists(window: MainWindow, text: str) -> bool:
 @pytest.mark.parametrize(
     ("gestures", "length_s"),
     [
-        ([wheel(-1)], 75),
+        ([wheel(-1), keys("+"), keys("Shift+Left, Shift+Right, Shift+Right")], 56.25),
+        pytest.param([wheel(-1)], 75, marks=pytest.mark.slow),
         pytest.param([wheel(-1, share=0.999)], 75, marks=pytest.mark.slow),
         pytest.param([wheel(1, share=0.99)], 48, marks=pytest.mark.slow),
         pytest.param([wheel(1), wheel(-2)], 75, marks=pytest.mark.slow),
         pytest.param([keys("-")], 80, marks=pytest.mark.slow),
-        ([keys("+")], 45),
-        ([keys("Shift+Left"), keys("Shift+Right"), keys("Shift+Right")], 60),
+        pytest.param([keys("+")], 45, marks=pytest.mark.slow),
+        pytest.param([keys("Shift+Left"), keys("Shift+Right"), keys("Shift+Right")], 60, marks=pytest.mark.slow),
     ],
 )
 async def test_range_that_reaches_the_present_follows_it(
@@ -89,28 +93,31 @@ async def test_range_that_reaches_the_present_follows_it(
 
 
 @pytest.mark.parametrize("gesture", [wheel(1), pytest.param(keys("Shift+Left"), marks=pytest.mark.slow)])
-@pytest.mark.parametrize("way_back", ["top bar", "timeline"])
 async def test_range_in_the_past_is_not_called_live(
-    window: MainWindow, live: FakeCluster, gesture: Callable[[MainWindow], None], way_back: str
+    window: MainWindow, live: FakeCluster, gesture: Callable[[MainWindow], None]
 ) -> None:
     header = window.panels.header
     newer = window.panels.timeline.header.newer
-    gesture(window)
-    run(live, 5)
-    for text in ("disk full", "no memory"):
-        live.frame("node1", "error", {"error": text})
-    await settle(window)
 
-    assert newer.text() == "2 newer"
-    assert "Live" not in header.live.text()
-    assert header.pause.text() == "Go live"
-    assert not lists(window, "disk full")
+    for way_back, errors in (header.pause, ("disk full", "no memory")), (newer, ("bad sector", "no route")):
+        gesture(window)
+        run(live, 5)
+        for text in errors:
+            live.frame("node1", "error", {"error": text})
+        await settle(window)
 
-    user.click(header.pause if way_back == "top bar" else newer)
-    await settle(window)
-    assert header.live.text() == "Live"
-    assert lists(window, "disk full")
-    assert newer.isHidden()
+        assert newer.text() == "2 newer"
+        assert "Live" not in header.live.text()
+        assert header.pause.text() == "Go live"
+        assert not lists(window, errors[0])
+
+        user.click(way_back)
+        await settle(window)
+        assert header.live.text() == "Live"
+        assert lists(window, errors[0])
+        assert newer.isHidden()
+        run(live, 10)  # the next range ends after these errors
+        await settle(window)
 
 
 async def test_resting_pointer_shows_what_is_under_it_now(window: MainWindow, live: FakeCluster) -> None:
@@ -119,7 +126,7 @@ async def test_resting_pointer_shows_what_is_under_it_now(window: MainWindow, li
     user.point(charts, at)
     assert legend(charts)[1][:2] == ["node2", "4 ms"]
 
-    run(live, 20, p99_ms=30)
+    run(live, 10, p99_ms=30)
     await settle(window)
 
     assert legend(charts)[1][:2] == ["node2", "30 ms"]
@@ -146,28 +153,28 @@ async def test_pointer_on_a_row_releases_the_legend(qtbot: QtBot, window: MainWi
     await until(lambda: charts.pointed_ns is None)
 
 
-@pytest.mark.parametrize("is_cancelled", [False, True])
-async def test_drag_starts_at_the_pressed_time(window: MainWindow, live: FakeCluster, is_cancelled: bool) -> None:
+async def test_drag_starts_at_the_pressed_time(window: MainWindow, live: FakeCluster) -> None:
     charts = window.panels.charts
     window.panels.show_why()
-    pressed_s = live.now_s - 40
-    button(window, QTest.mousePress, pixel_at_time(charts, pressed_s))
-    run(live, 6)
-    await settle(window)
 
-    user.point(charts, spot(window, 0.5))
-    user.point(charts, spot(window, 0.6))
-    if is_cancelled:
-        user.press(window, "Esc")
-    user.point(charts, spot(window, 0.7))
-    button(window, QTest.mouseRelease, spot(window, 0.7))
+    for is_cancelled in (True, False):
+        pressed_s = live.now_s - 40
+        button(window, QTest.mousePress, pixel_at_time(charts, pressed_s))
+        run(live, 6)
+        await settle(window)
 
-    assert window.panels.side.is_open("why")
-    if is_cancelled:
-        assert window.view.is_following
-    else:
-        assert charts.range.selected is not None
-        assert charts.range.selected[0] == pytest.approx(pressed_s, abs=0.2)
+        user.point(charts, spot(window, 0.5))
+        user.point(charts, spot(window, 0.6))
+        if is_cancelled:
+            user.press(window, "Esc")
+        user.point(charts, spot(window, 0.7))
+        button(window, QTest.mouseRelease, spot(window, 0.7))
+
+        assert window.panels.side.is_open("why")
+        assert window.view.is_following is is_cancelled
+
+    assert charts.range.selected is not None
+    assert charts.range.selected[0] == pytest.approx(pressed_s, abs=0.2)
 
 
 async def test_go_to_time_takes_a_duration_and_explains_other_text(window: MainWindow, live: FakeCluster) -> None:
