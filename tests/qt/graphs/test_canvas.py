@@ -1,20 +1,26 @@
 """Tests for the graph canvas: redraw scheduling, the visible time range and layout."""
 
+import asyncio
+from pathlib import Path
+
 import pytest
 from PySide6.QtCore import QSettings
 from PySide6.QtTest import QSignalSpy
+from PySide6.QtWidgets import QLabel
 
 from helios_desktop.core.graphs.definitions import standard_graphs
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.selection import GraphSelection
 from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.widgets.painting import measure_text
+from helios_system.compat import IS_WINDOWS
 from tests.qt.graphs.pixels import filled, row
 from tests.qt.rings import Ring
 from tests.support.fakes import NS, START_S, FakeCluster
 from tests.support.qt import user
 from tests.support.qt.fakes import show
-from tests.support.qt.graphs import NBSP, ensure_drawn, fault_row, pixel_at_time, run
+from tests.support.qt.graphs import NBSP, ensure_drawn, fault_row, legend, pixel_at_time, run
 from tests.support.recordings import wait_until_written
 
 
@@ -220,8 +226,10 @@ def test_node_lanes_default_and_toggle(panel: GraphsPanel, height: int, nodes: i
     assert panel.node_lanes == names[:lanes], "lanes are set before the first frame"
 
     panel.range.select(START_S - 900, START_S - 800)
+    settle(panel)
     panel.toggle_node_lanes()
     assert ensure_drawn(panel).node_lanes == names[lanes:]
+    assert [lane.name for lane in panel.lanes.shown] == (names[lanes:] or ["Leader", "Faults"])
 
 
 @pytest.mark.slow
@@ -259,3 +267,76 @@ def test_former_nodes_do_not_change_node_colours(panel: GraphsPanel, live: FakeC
 
     assert current_colours.items() < colours_with_one.items() < colours_with_both.items()
     assert len({colour.dark for colour in colours_with_both.values()}) == 5
+
+
+def test_layout_follows_width_and_enlarged_graph(panel: GraphsPanel, live: FakeCluster) -> None:
+    run(live, 11)
+    show(panel.view, live.monitor)
+    settle(panel)
+    panel.shown.choose(["latency", "lag"])
+    settle(panel)
+    second_legend = panel.labels.tables[1]
+    title = panel.labels.title_of(panel.graphs[1])
+    assert second_legend.isVisible()
+    assert title.geometry().contains(second_legend.geometry().center())
+    assert panel.childAt(second_legend.geometry().center()) is second_legend.viewport()
+    assert panel.graphs[1].definition.explanation in [label.toolTip() for label in title.findChildren(QLabel)]
+
+    assert title.free_area.left() >= title.width() // 3
+
+    panel.resize(800, panel.height())
+    assert ensure_drawn(panel).drawn[0].area.right() == pytest.approx(800, abs=1)
+
+    panel.labels.rpc_menu.setFocus()
+    panel.enlarge("latency")
+    assert len(ensure_drawn(panel).drawn) == 1
+    assert not second_legend.isVisible()
+    assert panel.focusWidget() is panel
+
+
+def test_gutter_fits_node_names(panel: GraphsPanel) -> None:
+    show(panel.view, Ring(names=("amsterdam-west", "b", "c")).fake.monitor)
+
+    assert ensure_drawn(panel).gutter > measure_text("amsterdam-west", panel.graph_style.dimensions.body)
+
+
+def test_values_advance_between_plots(panel: GraphsPanel, live: FakeCluster) -> None:
+    """A day's range takes over a minute to move by a pixel."""
+    show(panel.view, live.monitor)
+    panel.range.follow(86_400)
+    settle(panel)
+    next_pixel_ns = panel.scale.until_ns + panel.scale.span_ns // panel.scale.width_px
+    live.now_s = next_pixel_ns // NS - 17  # so that the last five seconds pass the end of the axis
+    run(live, 10, p99_ms=8)
+    run(live, 5, p99_ms=4)
+    panel.redraw()
+    settle(panel)
+    panel.clearFocus()
+    updates = QSignalSpy(panel.updated)
+
+    run(live, 5, p99_ms=5)
+    panel.refresh()
+
+    assert updates.count() == 1
+    assert panel.scale.until_ns == live.now_ns
+    assert legend(panel)[1][:2] == ["node2", "5 ms"]
+    assert f"p99 5{NBSP}ms" in panel.accessibleDescription()
+
+
+@pytest.mark.skipif(IS_WINDOWS, reason="an open file cannot be moved")
+async def test_reload_finds_start_of_journal(panel: GraphsPanel, recorded: FakeCluster, tmp_path: Path) -> None:
+    """Only the second run, which starts at second 90, is in memory."""
+    path = await wait_until_written(recorded)
+    moved_path = tmp_path / "moved"
+    show(panel.view, recorded.monitor)
+    await panel.tasks.wait()
+    assert panel.data_range_s[0] == START_S
+
+    for old_path, new_path, first_s in (path, moved_path, 90), (moved_path, path, 0):
+        await asyncio.to_thread(old_path.rename, new_path)
+        panel.reload()
+        await panel.tasks.wait()
+        assert panel.data_range_s[0] == pytest.approx(START_S + first_s, abs=1)
+
+    panel.close_files()
+    await panel.tasks.wait()

@@ -6,20 +6,21 @@ import pytest
 from msgspec.structs import replace
 from PySide6.QtGui import QImage
 
-from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, NoDataSpan
+from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, NoDataSpan, RoleSpan
 from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.core.graphs.lanes import SegmentKind
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.model.event import Gap
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.projection.history.series_store import SeriesStore
 from helios_desktop.core.timeline.fault_bars import fault_bars
 from helios_desktop.core.timeline.row import Row
-from helios_desktop.qt.graphs.lanes import Lanes, bar_colours, event_at
+from helios_desktop.qt.graphs.lanes import Lanes, bar_colours, event_at, role_tip
 from helios_desktop.qt.style.theme import DARK, LIGHT, Theme
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
 from tests.core.timeline.periods import fault
-from tests.qt.graphs.pixels import NAMES, STYLE, WIDTH, Text, column, filled, painted, row
+from tests.qt.graphs.pixels import NAMES, SCALE, STYLE, WIDTH, Text, column, filled, marked, painted, row
 from tests.qt.style.contrast import contrast
 from tests.support.fakes import FakeCluster
 
@@ -72,6 +73,35 @@ def test_no_leader_bar_without_status() -> None:
     assert texts[-1].content == "status is turned off"
 
 
+def test_hatching_runs_from_label_to_end_of_gap() -> None:
+    image, texts = paint(ClusterState(off_spans=(Gap("", "topic_off", 200 * NS, 500 * NS, topic=Topic.STATUS),)))
+
+    assert marked(row(image, MIDDLE), gap=8) == pytest.approx([texts[-1].right + 8, 496], abs=5)
+
+
+def test_tip_describes_topmost_bar() -> None:
+    lanes = Lanes()
+    stop = fault("stopped", NAMES[0], 300, 400)
+    lanes.update([GraphPeriod(0, 900 * NS, LEADER_STATE, SeriesStore())], fault_bars([stop]), SCALE)
+    lanes.arrange([NAMES[0]])
+    (lane,) = lanes.shown
+
+    parts = (lane.segment_at(x) for x in (299, 300, 399, 400, 950))
+    assert [part and part.kind for part in parts] == ["leader", "lost", "lost", "leader", None]
+
+    leading, down = (role_tip(lane, part, STYLE.times) for x in (0, 300) if (part := lane.segment_at(x)))
+    assert leading.startswith("a.example.org: leader, term 1\n")
+    assert leading.endswith("00:05:00.0 UTC, 5\xa0min")
+    assert down.endswith("00:06:40.0 UTC")
+
+
+def test_node_is_blank_until_it_has_a_role() -> None:
+    unknown = RoleSpan(Role.UNKNOWN, None, 0)
+    state = ClusterState(role_spans={"a": (unknown,), "b": (unknown, RoleSpan(Role.FOLLOWER, 1, NS))})
+
+    assert [Lanes().is_blank(node, state) for node in "abc"] == [True, False, True]
+
+
 def test_long_node_name_fits_in_gutter() -> None:
     _image, (name,) = paint(LEADER_STATE, node="i" * 99)
 
@@ -94,6 +124,19 @@ def test_event_at_prefers_severe_then_earliest(live: FakeCluster) -> None:
     event_numbers = [event_at(log, live.now_ns, node) for node in (None, "node1", "node3", "other")]
 
     assert [number and log[number].node for number in event_numbers] == ["node2", "node1", "node3", None]
+
+
+def test_event_at_prefers_election(live: FakeCluster) -> None:
+    live.wait(1)
+    live.frame("node3", "error", {"error": "disk full"})
+    for node in ("node2", "node3"):
+        live.status(node, leader="node2", term=5)
+    log = live.monitor.log
+
+    number = event_at(log, live.now_ns, None)
+
+    assert number is not None
+    assert log[number].type == "leader_change"
 
 
 def test_leader_lane_truncates_long_name() -> None:

@@ -133,7 +133,9 @@ async def test_growing_margin_is_not_reloaded(recorded: FakeCluster) -> None:
     """*All time* starts a few pixels before the journal, and that margin grows with the data."""
     reader = Reader(recorded)
     await reader.loaded_bounds()
+    assert reader.loading_at_change == [False], "the start of the journal is announced"
     assert reader.starts_reading(-1, 10)
     await reader.loaded_bounds()
+    assert reader.loading_at_change == [False, False]
 
     assert not any(reader.starts_reading(-margin_s, 10) for margin_s in (2, 20, 3_000))
