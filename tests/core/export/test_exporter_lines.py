@@ -3,10 +3,12 @@
 import csv
 import io
 import json
+import sqlite3
 from datetime import UTC
 from zoneinfo import ZoneInfo
 
 import msgspec
+import numpy as np
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -14,12 +16,16 @@ from hypothesis import strategies as st
 from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header, csv_line, table_line
 from helios_desktop.core.export.event_json import json_line, row_record
 from helios_desktop.core.export.formats import log_line
+from helios_desktop.core.export.graph_table import graph_table
 from helios_desktop.core.export.markdown import markdown_line
+from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.model.event import Event, Gap, TermChange
 from helios_desktop.core.model.observation import Kind, Observation, tick
+from helios_desktop.core.text.formatting import TimeStyle
 from helios_desktop.core.timeline.row import Row, RowKind, event_row
 from helios_protocol.messages import ServerError
 from helios_protocol.topics import Topic
+from tests.support.cancelling import cancelled_if
 from tests.support.journals import events_from
 
 
@@ -163,3 +169,13 @@ def test_control_characters_in_a_type_are_escaped() -> None:
     row = Row(key="a", at_ns=0, kind=RowKind.OTHER, type="a\x1b[2J", subject="Unknown")
     assert "\x1b" not in csv_line(row, None, UTC)
     assert "\x1b" not in log_line(row, None, UTC)
+
+
+def test_graph_table_names_the_sender_and_can_be_cancelled() -> None:
+    columns = {"a": Samples(np.array([1.0, 2.0]), np.ones(2), np.empty(0))}
+
+    table = graph_table(columns, TimeStyle.UTC, ",", [(0, ""), (2, "node1")])
+
+    assert [row[-1] for row in csv.reader(table.splitlines())] == ["Sent by", "unknown", "node1"]
+    with cancelled_if(lambda: True), pytest.raises(sqlite3.OperationalError, match="interrupted"):
+        graph_table(columns, TimeStyle.UTC, ",")

@@ -64,7 +64,9 @@ def night(tmp_path_factory: pytest.TempPathFactory) -> Path:
     driver.live("node1")
     run(driver, 55, "node2", 2)
     driver.frame("node1", "error", {"error": "after the range"})
-    path = record(tmp_path_factory.mktemp("night") / "night.helios", driver.observations)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("tests.support.reports.CHECKPOINT_EVERY", 20)  # shortens the replay of each export
+        path = record(tmp_path_factory.mktemp("night") / "night.helios", driver.observations)
     add_note(path, new_note("Switch replaced", START_NS + 200 * NS, START_NS + 80 * NS))
     return path
 
@@ -121,7 +123,7 @@ def test_real_cluster_report_wording(tmp_path: Path, name: str, seconds: int | N
 
 def test_helios_output_has_no_etcd_terms(tmp_path: Path) -> None:
     driver = three_node_driver()
-    run(driver, 30)
+    run(driver, 15)
     assert WORDS_OF_ETCD.findall(report(record(tmp_path / "calm.helios", driver.observations)).one("body").text) == []
     steps = (step for rule in rules_for(HELIOS_SOURCE) for step in (*rule.advice, *(rule.review or ())))
     assert [step for step in steps if WORDS_OF_ETCD.search(step.what + step.why)] == []

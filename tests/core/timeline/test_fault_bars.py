@@ -10,6 +10,8 @@ from helios_desktop.core.timeline.row import Row
 from helios_protocol.timestamps import NS
 from tests.core.timeline.periods import fault, outage, period, spike
 
+OUTAGES = (outage(3, 9).outage,)
+
 
 @pytest.mark.parametrize(
     ("row", "nodes", "word", "is_critical"),
@@ -18,6 +20,9 @@ from tests.core.timeline.periods import fault, outage, period, spike
         (fault("frozen", "a", 3, 9, is_probable=True), ("a",), "probably frozen", True),
         (fault("slow_replication", "a", 3, 9), ("a",), "slow", False),
         (fault("novelty", "", 3, 9, severity=Severity.CRITICAL), (), "novelty", False),
+        (fault("slow_replication", "a", 3, 9, severity=Severity.CRITICAL), ("a",), "slow", False),
+        (fault("slow_replication", "a", 3, 9, outages=OUTAGES), ("a",), "slow", False),
+        (fault("slow_replication", "a", 3, 9, outages=OUTAGES, severity=Severity.CRITICAL), ("a",), "slow", True),
         (outage(3, 9), (), "no writes", True),
     ],
 )

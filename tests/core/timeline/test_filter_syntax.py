@@ -85,6 +85,7 @@ def test_keys_and_values_are_completed() -> None:
     assert completions("node:", {"node": ["node1", "a b"]}) == ['node:"a b"', "node:node1"]
     assert completions("type:pong,leader_c", {}) == ["type:pong,leader_change"]
     assert completions("severity:crit", {}) == ["severity:critical"]
+    assert completions("severity:critical", {}) == []
     assert completions("", {}) == []
     assert completions("2.4 s", {}) == []
 
@@ -131,7 +132,7 @@ def test_literal_is_not_operator(text: str) -> None:
 
 def test_quoted_path_keeps_its_backslashes() -> None:
     (literal,) = parse_filter(r'"C:\data\wal"').literals
-    assert literal.text == r"C:\data\wal"
+    assert literal == LiteralText(r"C:\data\wal", is_hidden=False, field="")
 
 
 @pytest.mark.parametrize(
@@ -151,3 +152,15 @@ def test_time_means_its_latest_occurrence(text: str, since_minute: int | None, u
     assert event_filter.since_ns == (since_minute and start_ns + since_minute * 60 * NS)
     assert event_filter.until_ns == (until_minute and start_ns + until_minute * 60 * NS)
     assert event_filter.text == "disk"
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "node:a -node:b type:error -type:pong severity:warning,critical source:c -source:d disk -full",
+        "since:2026-12-23 00:00:00.250 until:2026-12-23 00:00:01.000000001",
+        r"/\d+ a\/b/",
+    ],
+)
+def test_filter_is_written_as_it_was_typed(text: str) -> None:
+    assert filter_text(parse_filter(text)) == text

@@ -114,6 +114,7 @@ def test_faults_filtered_by_node_severity_and_overlap() -> None:
         "-node:a": "b",
         "severity:warning type:fault stopped": "ab",
         "severity:critical": "",
+        "": "ab",
         "-type:fault": "",
         "since:1970-01-01T00:02": "ab",
         "since:1970-01-01T00:04": "",
@@ -121,3 +122,10 @@ def test_faults_filtered_by_node_severity_and_overlap() -> None:
     }.items():
         rows = rows_of(timeline, Query(frozenset({RowKind.FAULTS}), parse_filter(text)))
         assert "".join(row.nodes[0] for row in rows) == expected, text
+
+
+def test_replaced_event_gets_a_new_row() -> None:
+    timeline = Timeline()
+    for text in ("old", "new"):
+        timeline.update(replace(make_live_update(errors(text)), is_new_log=False))
+        assert [row.rest for row in timeline.oldest(Query(frozenset({RowKind.ERRORS})), 9)] == [text]

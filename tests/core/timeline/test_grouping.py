@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Kind
@@ -20,7 +21,7 @@ from helios_protocol.subscription import subscribe_frame
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.core.timeline.periods import outage, period
-from tests.support.reducer_driver import ReducerDriver, three_node_driver
+from tests.support.reducer_driver import STOPPED, ReducerDriver, three_node_driver
 from tests.support.timelines import build_live_timeline, recorded_timeline, rows_of
 
 LANDMARKS = {RowKind.FAULTS, RowKind.OUTAGES, RowKind.ELECTIONS, RowKind.MEMBERSHIP}
@@ -255,3 +256,29 @@ def test_topics_that_are_toggled_together_share_a_row() -> None:
     assert off_row.subject == "Subscriptions turned off: Latency and Uptime."
     assert end_label(off_row) == "Back on at"
     assert on_row.subject == "Subscriptions turned on: Latency and Uptime."
+
+
+def test_stop_reports_are_folded_into_the_downtime_of_their_node() -> None:
+    def downtime(node: str, since_s: int) -> Row:
+        return period(f"down {since_s}", since_s, since_s + 20, RowKind.FAULTS, nodes=(node,), is_loss=True)
+
+    driver = three_node_driver()
+    start_s = driver.now_ns // NS
+    for at_s in (5, 12, 20, 50, 105, 110):
+        driver.now_ns = (start_s + at_s) * NS
+        driver.frame("node1", "error", STOPPED)
+    timeline = build_live_timeline(driver.observations, every=100)
+    reports = timeline.newest(Query(frozenset({RowKind.ERRORS}), is_bundled=True), 9)
+    downtimes = [downtime("node1", start_s + 10), downtime("node2", start_s + 40), downtime("node1", start_s + 100)]
+
+    groups = group_repeats([*reports, *downtimes], UTC, is_expandable=True)
+
+    times_s = [[row.at_ns // NS - start_s for row in group.rows] for group in groups]
+    assert times_s == [[110, 105, 100], [40], [20, 12, 10], [50, 5]]
+
+
+def test_topic_turned_off_again_at_once_is_not_folded() -> None:
+    ended = period("subscription", 10, 20, end_ns=20 * NS)
+    ongoing = replace(period("subscription", 20, None), key="again", duration_ns=None)
+
+    assert len(group_repeats([ended, ongoing], UTC, is_expandable=True)) == 2

@@ -243,3 +243,12 @@ def test_winner_leads_at_the_time_of_its_own_message_in_an_earlier_run() -> None
 
     periods = build_live_timeline(driver.observations).periods()
     assert historical_health(state, state.now_ns, periods, ClusterState()).health.leader == "node1"
+
+
+@pytest.mark.parametrize("cause", ["silent", "stopped"])
+def test_only_a_silent_member_has_a_silence(cause: str) -> None:
+    row = replace(fault(cause, "node2", *AROUND), is_loss=True)
+
+    health = health_from_rows(row, driver=three_node_driver()).health
+
+    assert (health.members["node2"].silence is not None) is (cause == "silent")

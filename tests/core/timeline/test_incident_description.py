@@ -13,7 +13,7 @@ from helios_desktop.core.diagnosis.incidents.title import title_of
 from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Reachability
-from helios_desktop.core.model.incident import Clue, Incident
+from helios_desktop.core.model.incident import ELECTED_CLUE, LOST_CLUE, Clue, Incident, Votes
 from helios_desktop.core.projection.reducer import apply_observation
 from helios_desktop.core.text.formatting import length_text, plain_numbers
 from helios_desktop.core.timeline.incident_description import IncidentDescription, describe_incident
@@ -302,3 +302,27 @@ def test_title_with_several_causes_has_no_duration() -> None:
 
     assert plain_numbers(describe_incident(stop, ClusterState(), UTC).duration) == "for 10 s"
     assert describe_incident(both, ClusterState(), UTC).duration == ""
+
+
+@pytest.mark.parametrize(
+    ("votes", "ending"),
+    [
+        (Votes(1, 3, 2), "At the worst point, 1 of 3 voters was available; a quorum needs 2."),
+        (Votes(2, 3, 2), "One more failure would have stopped writes."),
+        (Votes(4, 5, 3), "went down."),
+    ],
+)
+def test_why_says_how_close_the_quorum_was(votes: Votes, ending: str) -> None:
+    stop = incident_of("stopped", ["n1"], NS, 9 * NS, votes=votes, clues=(Clue(kind=LOST_CLUE, node="n1"),))
+
+    why = describe_incident(stop, ClusterState(), UTC).why
+
+    assert why.startswith("The node ")
+    assert why.endswith(ending)
+
+
+@pytest.mark.parametrize("clues", [(), (Clue(kind=ELECTED_CLUE),)])
+def test_term_graph_is_the_fallback_only_after_an_election(clues: tuple[Clue, ...]) -> None:
+    stop = incident_of("stopped", ["n1"], NS, 9 * NS, clues=clues)
+
+    assert ("term" in describe_incident(stop, ClusterState(), UTC).graphs) is bool(clues)
