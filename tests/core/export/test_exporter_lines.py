@@ -13,7 +13,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header, csv_line, table_line
+from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header, csv_line, subjects_of, table_line
 from helios_desktop.core.export.event_json import json_line, row_record
 from helios_desktop.core.export.formats import log_line
 from helios_desktop.core.export.graph_table import graph_table
@@ -25,7 +25,9 @@ from helios_desktop.core.text.formatting import TimeStyle
 from helios_desktop.core.timeline.row import Row, RowKind, event_row
 from helios_protocol.messages import ServerError
 from helios_protocol.topics import Topic
+from tests.core.timeline.periods import period
 from tests.support.cancelling import cancelled_if
+from tests.support.incidents import incident_of
 from tests.support.journals import events_from
 
 
@@ -179,3 +181,10 @@ def test_graph_table_names_the_sender_and_can_be_cancelled() -> None:
     assert [row[-1] for row in csv.reader(table.splitlines())] == ["Sent by", "unknown", "node1"]
     with cancelled_if(lambda: True), pytest.raises(sqlite3.OperationalError, match="interrupted"):
         graph_table(columns, TimeStyle.UTC, ",")
+
+
+def test_derived_row_without_nodes_is_about_the_cluster() -> None:
+    stop = incident_of("no_leader")
+    event = Event("incident", 5, "", "", "gateway", stop, tick(5), evidence=(tick(4),))
+
+    assert subjects_of(period("outage", 1, 2), event) == ("cluster",)

@@ -10,6 +10,7 @@ import msgspec
 import pytest
 
 from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.retention import delete_before
 from helios_desktop.core.model.event import Event, MonitorSuspended
 from helios_desktop.core.model.event_cache import MAX_BYTES
 from helios_desktop.core.model.event_filter import EventFilter
@@ -19,7 +20,7 @@ from helios_desktop.core.timeline.row import ALL_KINDS, Position, Query, Row, Ro
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 from tests.support.incidents import incident_of
 from tests.support.journals import START_NS, events_from, frame, make_live_update, scenario, write_journal
-from tests.support.reducer_driver import NS, START_S, three_node_driver
+from tests.support.reducer_driver import NS, START_S, STOPPED, three_node_driver
 from tests.support.timelines import build_live_timeline, journal_of, rows_of
 
 EVERYTHING = Query(ALL_KINDS)
@@ -129,3 +130,37 @@ def test_replaced_event_gets_a_new_row() -> None:
     for text in ("old", "new"):
         timeline.update(replace(make_live_update(errors(text)), is_new_log=False))
         assert [row.rest for row in timeline.oldest(Query(frozenset({RowKind.ERRORS})), 9)] == [text]
+
+
+def test_retention_removes_only_the_deleted_rows(tmp_path: Path) -> None:
+    driver = three_node_driver()
+    for term in (2, 3):
+        driver.frame("node1", "error", {"error": f"before term {term}"})
+        for _second in range(10):
+            driver.wait(1)
+            driver.beat(f"node{term}", term, driver.now_ns // NS)
+
+    def texts(timeline: Timeline) -> list[str]:
+        return [row.text for row in rows_of(timeline, Query(frozenset({RowKind.ERRORS, RowKind.ELECTIONS})))]
+
+    with journal_of(driver.observations, tmp_path / "a") as reader:
+        timeline = read_timeline(reader)
+        before = texts(timeline)
+        delete_before(reader.path, (START_S + 8) * NS)
+        timeline.update()
+
+        assert len(before) == 4
+        assert texts(timeline) == before[2:]
+
+
+def test_incident_outlives_the_deletion_of_its_events(tmp_path: Path) -> None:
+    driver = three_node_driver()
+    driver.frame("node3", "error", STOPPED)
+    for _second in range(20):
+        driver.wait(1)
+        driver.beat(but=("node3",))
+
+    with journal_of(driver.observations, tmp_path / "a") as reader:
+        delete_before(reader.path, (START_S + 18) * NS)
+
+        assert [incident.nodes for incident in read_timeline(reader).incidents()] == [("node3",)]

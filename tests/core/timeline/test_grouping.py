@@ -21,7 +21,7 @@ from helios_protocol.subscription import subscribe_frame
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.core.timeline.periods import outage, period
-from tests.support.reducer_driver import STOPPED, ReducerDriver, three_node_driver
+from tests.support.reducer_driver import STOPPED, THREE, ReducerDriver, three_node_driver
 from tests.support.timelines import build_live_timeline, recorded_timeline, rows_of
 
 LANDMARKS = {RowKind.FAULTS, RowKind.OUTAGES, RowKind.ELECTIONS, RowKind.MEMBERSHIP}
@@ -264,7 +264,7 @@ def test_stop_reports_are_folded_into_the_downtime_of_their_node() -> None:
 
     driver = three_node_driver()
     start_s = driver.now_ns // NS
-    for at_s in (5, 12, 20, 50, 105, 110):
+    for at_s in (5, 12, 20, *range(50, 70), 105, 110):
         driver.now_ns = (start_s + at_s) * NS
         driver.frame("node1", "error", STOPPED)
     timeline = build_live_timeline(driver.observations, every=100)
@@ -274,7 +274,7 @@ def test_stop_reports_are_folded_into_the_downtime_of_their_node() -> None:
     groups = group_repeats([*reports, *downtimes], UTC, is_expandable=True)
 
     times_s = [[row.at_ns // NS - start_s for row in group.rows] for group in groups]
-    assert times_s == [[110, 105, 100], [40], [20, 12, 10], [50, 5]]
+    assert times_s == [[110, 105, 100], [40], [20, 12, 10], [*range(69, 49, -1), 5]]
 
 
 def test_topic_turned_off_again_at_once_is_not_folded() -> None:
@@ -282,3 +282,15 @@ def test_topic_turned_off_again_at_once_is_not_folded() -> None:
     ongoing = replace(period("subscription", 20, None), key="again", duration_ns=None)
 
     assert len(group_repeats([ended, ongoing], UTC, is_expandable=True)) == 2
+
+
+def test_topic_stays_off_until_its_run_ends(tmp_path: Path) -> None:
+    driver = three_node_driver()
+    for node in THREE:
+        driver.text(node, subscribe_frame(ALL_TOPICS - {Topic.UPTIME}), Kind.SENT)
+    driver.wait(3)
+
+    with recorded_timeline(driver.observations, tmp_path / "journal") as timeline:
+        (row,) = (row for row in rows_of(timeline) if row.type == "subscription")
+
+    assert (row.subject, row.duration_ns) == ("Subscription turned off: Uptime.", 3 * NS)

@@ -20,14 +20,14 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident import Certainty, Incident
 from helios_desktop.core.model.observation import Observation, tick
 from helios_desktop.core.timeline.filter_syntax import parse_filter
 from helios_desktop.core.timeline.range_summary import summarize_range
 from helios_desktop.core.timeline.row import ALL_KINDS, Position, Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 from helios_protocol.timestamps import NS
-from tests.core.timeline.periods import period
+from tests.core.timeline.periods import outage, period
 from tests.core.timeline.streams import STREAMS, message, play_stream
 from tests.support.examples import examples
 from tests.support.incidents import incident_of
@@ -240,3 +240,17 @@ def test_incident_without_an_end_is_not_in_an_earlier_range() -> None:
 
     assert summarize_range(timeline, [], (NS, 9 * NS)).incidents == []
     assert [ranked.incident for ranked in summarize_range(timeline, [], (NS, 20 * NS)).incidents] == [stop]
+
+
+def test_local_outage_says_whose_writes_are_unknown() -> None:
+    local = outage(10, 20, certainty=Certainty.LOCAL, observed=("a",)).outage
+    cut = incident_of("unreachable", ["b"], 10 * NS, 20 * NS, outages=(local,))
+
+    rows = timeline_of(Event("incident", cut.since_ns, "", "", "", cut, tick(cut.since_ns))).incident_rows()
+
+    (text,) = (row.text for row in rows if row.outage)
+    assert text.endswith("Write status unknown on the others (no reports).")
+
+
+def test_new_leader_in_a_minor_row_is_not_an_election() -> None:
+    assert not period("leader_change", 1, 1, RowKind.STEPS, is_new_leader=True).is_election
