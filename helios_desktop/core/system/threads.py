@@ -45,10 +45,17 @@ async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: Fa
     cancelled = threading.Event()
 
     def run() -> T:
-        is_cancelled.set(_yielding_check(lambda: cancelled.is_set() or should_stop(), loop.call_soon_threadsafe))
-        return call()
+        check = _yielding_check(lambda: cancelled.is_set() or should_stop(), loop.call_soon_threadsafe)
+        token = is_cancelled.set(check)
+        try:
+            return call()
+        finally:
+            is_cancelled.reset(token)
 
-    running = asyncio.ensure_future(asyncio.to_thread(run))
+    # A worker keeps its callable and context for a moment after delivering the result. They must not refer to the job
+    # by then: if a worker drops the last reference to a widget, PySide can delete the widget twice.
+    pending = [run]
+    running = asyncio.ensure_future(asyncio.to_thread(lambda: pending.pop()()))
     try:
         return await shielded(running)
     except asyncio.CancelledError:

@@ -2,7 +2,10 @@
 
 import asyncio
 import threading
+import weakref
 from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any
 
 import pytest
 
@@ -99,3 +102,23 @@ async def test_job_pauses_for_busy_loop_with_timeout(
     assert has_checked.wait(turn_s) is continues
     await task
     assert has_checked.is_set()
+
+
+async def test_worker_keeps_no_reference_to_a_finished_job() -> None:
+    """If a worker dropped the last reference to a dialog, PySide could delete the dialog twice."""
+    submitted: list[object] = []
+
+    class LingeringExecutor(ThreadPoolExecutor):
+        def submit(self, call: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Future[Any]:
+            submitted.append(call)
+            return super().submit(call, *arguments, **keywords)
+
+    asyncio.get_running_loop().set_default_executor(LingeringExecutor())
+    owner = threading.Event()
+    owner_ref = weakref.ref(owner)
+
+    await in_thread(owner.is_set, should_stop=owner.is_set)
+    del owner
+
+    assert submitted
+    assert owner_ref() is None
