@@ -188,6 +188,7 @@ async def test_file_is_held_open_only_while_a_time_is_selected(fake: FakeCluster
     assert not is_open()
 
 
+@pytest.mark.slow
 async def test_recent_time_is_selectable_before_flush(fake: FakeCluster) -> None:
     navigator = Navigator()
     navigator.show(open_cluster(fake.monitor))

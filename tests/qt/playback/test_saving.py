@@ -57,6 +57,7 @@ def start_writing(window: MainWindow, command: str, path: Path) -> ExportDialog:
     return dialog
 
 
+@pytest.mark.slow
 async def test_saved_recording_opens(
     window: MainWindow, settings: QSettings, fake: FakeCluster, tmp_path: Path
 ) -> None:
@@ -277,6 +278,7 @@ async def test_dialog_that_writes_does_not_cancel_a_logout(
     assert not (tmp_path / "endless.html").exists()
 
 
+@pytest.mark.slow
 async def test_report_offers_the_last_incident(window: MainWindow) -> None:
     await until(lambda: bool(window.view.periods))
     choose_action(window.commands["recording.report"])

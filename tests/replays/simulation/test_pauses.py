@@ -89,9 +89,7 @@ def test_outage_contains_the_true_pause(plan: PausePlan) -> None:
     assert not list(false_claims(PauseRun(plan)))
 
 
-@pytest.mark.parametrize(
-    "name", slow_except(REGRESSIONS, "commits just after a status", "first write just after a status")
-)
+@pytest.mark.parametrize("name", slow_except(REGRESSIONS, "commits just after a status"))
 def test_known_plan_has_a_true_outage(name: str) -> None:
     run = PauseRun(REGRESSIONS[name])
 

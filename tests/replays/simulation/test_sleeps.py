@@ -221,6 +221,7 @@ def test_known_plan(name: str) -> None:
     assert not false_claims(SleepRun(REGRESSIONS[name]).comparison)
 
 
+@pytest.mark.slow
 def test_restart_found_on_waking_is_one_row_without_a_claim_about_writes() -> None:
     sleeper = SleepRun(REGRESSIONS["restart found on waking"]).comparison.sleeper
 

@@ -21,6 +21,7 @@ from tests.core.diagnosis.health.spec_cluster import FIVE, FakeSpecCluster, addr
 from tests.replays.simulation.spellings import SPELLINGS
 from tests.support.reducer_driver import THREE, ReducerDriver
 from tests.support.spec_messages import GATEWAY, SpecDriver
+from tests.tiers import slow_except
 
 
 @pytest.mark.slow
@@ -198,7 +199,7 @@ def test_restarts_with_login_errors_or_commits_no_outage(writes: int, cause: Cau
 
 
 @pytest.mark.parametrize("is_reported", [False, True])
-@pytest.mark.parametrize("statuses_since_uptime", [0, 1, 2])
+@pytest.mark.parametrize("statuses_since_uptime", slow_except(range(3), 2))
 def test_restart_outage_starts_after_the_last_status(statuses_since_uptime: int, *, is_reported: bool) -> None:
     cluster = FakeSpecCluster()
     for node in THREE:
