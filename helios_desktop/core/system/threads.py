@@ -55,7 +55,11 @@ async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: Fa
     # A worker keeps its callable and context for a moment after delivering the result. They must not refer to the job
     # by then: if a worker drops the last reference to a widget, PySide can delete the widget twice.
     pending = [run]
-    running = asyncio.ensure_future(asyncio.to_thread(lambda: pending.pop()()))
+
+    def run_once() -> T:
+        return pending.pop()()
+
+    running = asyncio.ensure_future(asyncio.to_thread(run_once))
     try:
         return await shielded(running)
     except asyncio.CancelledError:
