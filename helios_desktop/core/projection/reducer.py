@@ -219,7 +219,8 @@ def _read(state: ClusterState, observer: ObserverState, observation: Observation
         if other.source == observer.source and other.name != observer.name
     ]
     parsed = READERS[observer.source].read(observer.memory, observer.report, observation, other_memories)
-    if parsed.report.snapshot is not observer.report.snapshot and sleep_just_ended(state):
+    is_age_unknown = parsed.created_ns is None and sleep_just_ended(state) is not None
+    if is_age_unknown and parsed.report.snapshot is not observer.report.snapshot:
         parsed = replace(parsed, report=replace(parsed.report, snapshot_delay_ns=None))
     if parsed.rtt_ns is not None and observation.received_ns - parsed.rtt_ns < awake_since_ns(state):
         return replace(parsed, rtt_ns=observer.traffic.rtt_ns or 0)  # it includes the monitor's own stall

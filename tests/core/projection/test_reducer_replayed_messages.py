@@ -212,9 +212,11 @@ def test_snapshot_has_no_age_after_a_gap(gap: str) -> None:
     assert gateway.last_snapshot() == "2 s ago"
 
 
-def test_replayed_snapshot_has_its_true_age() -> None:
+@pytest.mark.parametrize("sleep_s", [0, 60])
+def test_replayed_snapshot_has_its_true_age(sleep_s: int) -> None:
     gateway = Gateway(skew_s=3600)
     gateway.disconnect()
+    gateway.now_ns += sleep_s * NS
     gateway.live("node1")
 
     gateway.send("snapshot", SNAPSHOT, age_s=45)

@@ -294,3 +294,15 @@ def test_topic_stays_off_until_its_run_ends(tmp_path: Path) -> None:
         (row,) = (row for row in rows_of(timeline) if row.type == "subscription")
 
     assert (row.subject, row.duration_ns) == ("Subscription turned off: Uptime.", 3 * NS)
+
+
+@pytest.mark.parametrize("mark", ["", " (first seen)"])
+def test_snapshot_group_keeps_the_mark_of_its_first_row(mark: str) -> None:
+    rows = [
+        Row(key=node, at_ns=at_s * NS, kind=RowKind.SNAPSHOTS, type="", nodes=(node,), subject="snapshot", rest=rest)
+        for at_s, node, rest in [(1, "a", f"at index 5{mark}"), (2, "b", "at index 6")]
+    ]
+
+    (group,) = group_repeats(rows, UTC)
+
+    assert group.row.text == f"2 snapshots on a and b since 00:00:01{mark}"
