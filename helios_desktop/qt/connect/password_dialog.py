@@ -50,7 +50,7 @@ class PasswordDialog(ModalDialog):
         self.secret.textChanged.connect(lambda text: self.accept_button.setEnabled(bool(text)))
         self.accept_button.setEnabled(False)
         self.body.addWidget(self.secret)
-        self.add_buttons(self.cancel, self.accept_button, left=(make_note("It is not saved.", kind="faint"),))
+        self.add_buttons(self.cancel, self.accept_button, left=(make_note("The password is not saved.", kind="faint"),))
         self.secret.setFocus()
 
 

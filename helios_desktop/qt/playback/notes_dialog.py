@@ -100,9 +100,7 @@ class NotesDialog(Dialog):
         for button in (self.go, self.edit, self.remove):
             button.setEnabled(note is not None)
         if note is not None:
-            show_text(
-                self.whole, f"{date_time_text(note.at_ns, self._style, digits=9, with_zone=True)}\n{note.text}".strip()
-            )
+            show_text(self.whole, f"{date_time_text(note.at_ns, self._style, with_zone=True)}\n{note.text}".strip())
         elif self.model.rows:
             show_text(self.whole, "Press Enter to show the selected note on the timeline.")
         else:
