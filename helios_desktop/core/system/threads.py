@@ -65,8 +65,9 @@ async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: Fa
     except asyncio.CancelledError:
         cancelled.set()
         await asyncio.wait({running})
-        if not running.cancelled():
-            running.exception()  # otherwise asyncio logs "exception was never retrieved"
+        # Retrieve any exception, or asyncio would log it. Its traceback refers to the job too.
+        if not running.cancelled() and (error := running.exception()):
+            error.__traceback__ = None
         raise
 
 
