@@ -313,10 +313,20 @@ def _has_ended_unseen(outage: Outage, facts: _OutageFacts) -> bool:
     New commits after the gap normally show a recovery. However, a cluster that refuses writes can still commit: a full
     database accepts deletions, for example. The result is therefore always False if writes were being refused.
     """
-    until_ns = outage.lasted_until_ns
     wrote_in_gap = outage.began_ns.latest < facts.no_data_until_ns == facts.history.since_ns
-    wrote_in_stall = has_slept(facts.state, until_ns) and has_missed_writes(facts.history, until_ns)
-    return (wrote_in_gap or wrote_in_stall) and not outage.is_refused
+    return (wrote_in_gap or _has_written_in_stall(outage, facts)) and not outage.is_refused
+
+
+def _has_written_in_stall(outage: Outage, facts: _OutageFacts) -> bool:
+    history = facts.history
+    until_ns = outage.lasted_until_ns
+    if history.highest is None or not (has_slept(facts.state, until_ns) and has_missed_writes(history, until_ns)):
+        return False
+
+    # A member's first status in an outage can show commits from before it.
+    reporter = facts.state.observers.get(history.highest.observation.observer)
+    statuses = () if reporter is None else reporter.report.statuses
+    return any(outage.began_ns.latest <= status.at_ns < history.since_ns for status in statuses)
 
 
 def _find_election(facts: _OutageFacts, *, is_elected: bool) -> int:
