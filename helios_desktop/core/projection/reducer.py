@@ -46,7 +46,7 @@ from helios_desktop.core.diagnosis.health.monitor_stalls import (
     awake_since_ns,
     has_slept,
     loses_connections,
-    sleep_just_ended,
+    sleep_with_backlog,
     track_stalls,
 )
 from helios_desktop.core.model.event import ConnectionEvent, Event, sanitize_line
@@ -204,7 +204,7 @@ def _apply(state: ClusterState, observation: Observation) -> ReducerResult:
     events = [*identity_events, *received, *gap_events, *inferred, *spike_events, *completed, *later_events]
     if before.connection.is_catching_up or update.after.connection.is_catching_up:
         events = [mark_if_replayed(event, observation, parsed.created_ns) for event in events]
-    elif (sleep := sleep_just_ended(state)) is not None:
+    elif (sleep := sleep_with_backlog(state, update.after)) is not None:
         events = [mark_if_queued(event, observation, sleep) for event in events]
     return _track_events(state, events, before.name, missing)
 
@@ -219,7 +219,7 @@ def _read(state: ClusterState, observer: ObserverState, observation: Observation
         if other.source == observer.source and other.name != observer.name
     ]
     parsed = READERS[observer.source].read(observer.memory, observer.report, observation, other_memories)
-    is_age_unknown = parsed.created_ns is None and sleep_just_ended(state) is not None
+    is_age_unknown = parsed.created_ns is None and sleep_with_backlog(state, observer) is not None
     if is_age_unknown and parsed.report.snapshot is not observer.report.snapshot:
         parsed = replace(parsed, report=replace(parsed.report, snapshot_delay_ns=None))
     if parsed.rtt_ns is not None and observation.received_ns - parsed.rtt_ns < awake_since_ns(state):

@@ -112,14 +112,34 @@ def test_changes_between_queued_statuses_are_marked() -> None:
     assert {event.type for event in events if event.follows_gap} == {"term_change", "leader_change"}
 
 
-def test_queued_snapshot_has_no_age() -> None:
+def test_queued_first_election_stays_an_election() -> None:
+    gateway = ReducerDriver("node1")
+    for gap_s in (5, 5, 30):
+        gateway.status("node1", "Candidate", leader=None)
+        gateway.wait(1)
+        gateway.now_ns += gap_s * NS
+    gateway.status("node1", "Candidate", leader=None)
+    gateway.now_ns += NS // 100
+    gateway.status("node1", "Leader", term=2)
+
+    (event,) = (event for event in gateway.events if event.type == "leader_change")
+    assert describe_change(event) == ("node1 became leader,", "term 2 (first seen)")
+
+
+@pytest.mark.parametrize("late_s", [0, 8])
+def test_queued_snapshot_has_no_age(late_s: int) -> None:
     gateway = Gateway()
     gateway.now_ns += 30 * NS
+    gateway.tick()
+    gateway.wait(late_s)
     gateway.send("snapshot", SNAPSHOT, age_s=25)
     gateway.send_status(term=1)
-    gateway.wait(3)
     assert gateway.last_snapshot() == "index 90"
 
+    gateway.phase("node1", Phase.BACKOFF, Cause.SLEPT)
+    gateway.live("node1")
+    gateway.seq += 10
+    gateway.send_status(term=1)
     (event,) = gateway.send("snapshot", SNAPSHOT | {"index": 95})
     gateway.wait(2)
     assert not event.follows_gap
@@ -206,7 +226,7 @@ def test_snapshot_has_no_age_after_a_gap(gap: str) -> None:
     gateway.send_status(term=1, snapshot_last=90)
     assert gateway.last_snapshot() == "1 min ago"
 
-    gateway.wait(3)
+    gateway.wait(12)
     gateway.send("snapshot", SNAPSHOT | {"index": 95})
     gateway.wait(2)
     assert gateway.last_snapshot() == "2 s ago"

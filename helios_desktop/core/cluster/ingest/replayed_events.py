@@ -35,7 +35,8 @@ def mark_if_replayed(event: Event, observation: Observation, created_ns: EpochNs
 
 
 def mark_if_queued(event: Event, observation: Observation, sleep: NoDataSpan) -> Event:
-    """Return an event from just after `sleep`, marked as replayed. A bound from before the sleep still holds."""
+    """Return an event from just after `sleep`, marked as replayed. It can have happened at any time since."""
     marked = mark_if_replayed(event, observation, sleep.since_ns)
-    is_bounded = event.after_ns is not None and event.after_ns <= sleep.since_ns
-    return replace(marked, after_ns=event.after_ns) if is_bounded else marked
+    if marked is event or event.after_ns is None:
+        return marked
+    return replace(marked, after_ns=min(event.after_ns, sleep.since_ns))

@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, NoDataSpan
+from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, NoDataSpan, ObserverState
 from helios_protocol.timestamps import NS, EpochNs
 
 _LATE_NS: Final = NS + NS // 8
@@ -27,7 +27,6 @@ _NAP_NS: Final = 30 * NS
 
 macOS App Nap delays timers by about 10 s, which looks like a short sleep. The limit is three times that delay.
 """
-_DRAIN_NS: Final = 2 * NS  # heuristic: time to read the messages that were queued during a sleep
 
 
 def track_stalls(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> ClusterState:
@@ -54,9 +53,13 @@ def loses_connections(state: ClusterState, now_ns: EpochNs) -> bool:
     return state.last_tick is not None and now_ns - state.now_ns > STALE_AFTER_NS
 
 
-def sleep_just_ended(state: ClusterState) -> NoDataSpan | None:
-    """Return the suspension during which the current message may have been queued, or None if there is none."""
-    return state.last_suspension if 0 <= state.now_ns - state.woke_ns <= _DRAIN_NS else None
+def sleep_with_backlog(state: ClusterState, observer: ObserverState) -> NoDataSpan | None:
+    """Return the suspension during which the server's current message may have been queued, or None.
+
+    A connection that survives a sleep delivers its backlog before it would count as stale.
+    """
+    has_survived = (observer.connection.opened_ns or 0) < state.woke_ns
+    return state.last_suspension if has_survived and 0 <= state.now_ns - state.woke_ns <= STALE_AFTER_NS else None
 
 
 def observed_since_ns(state: ClusterState, since_ns: EpochNs) -> EpochNs:
