@@ -330,6 +330,7 @@ async def test_only_explicit_range_limits_rows(driver: WindowDriver) -> None:
     old_s = driver.fake.now_s
     chip = driver.header.chips.buttons[RowKind.ERRORS]
     driver.fake.now_s += 1_000
+    driver.fake.wait(12)  # otherwise the next error would count as queued during a sleep
     await driver.report_errors(["new"])
     await driver.toggle_chip(RowKind.ERRORS)
     assert len(driver.texts) == 2
