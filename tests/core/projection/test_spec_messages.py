@@ -10,7 +10,6 @@ import pytest
 from helios_desktop.core.diagnosis.headline import headline_since_ns
 from helios_desktop.core.graphs.samples import value_at
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.incident import CommitRise
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.monitor.polling import messages_to_poll
 from helios_desktop.core.projection.history.series import Stat
@@ -116,39 +115,6 @@ def test_follower_without_commits_leaves_doubt() -> None:
     assert driver.state.health.detail.endswith("Monitoring 1 of 3 nodes.")
     past = historical_health(driver.state, driver.now_ns, [], driver.state)
     assert past.health.headline == "node1 was a follower, term 5"
-
-
-@pytest.mark.parametrize(
-    ("gap_s", "commits", "rise"),
-    [(0, [350, 50], CommitRise(350, 350)), (0, [10, 390], CommitRise(400, 400)), (300, [3_000, 50], None)],
-    ids=["at once", "slow catch-up", "disconnected"],
-)
-def test_commit_rise_covers_the_outage(gap_s: int, commits: list[int], rise: CommitRise | None) -> None:
-    driver = SpecDriver(state="Follower", leader="node2")
-    headlines_while_writing(driver, [50] * 12)
-    for term in range(6, 12):
-        driver.data |= {"state": "Candidate", "leader": "", "term": term}
-        headlines_while_writing(driver, [0])
-    if gap_s:
-        reconnect(driver, gap_s)
-
-    driver.data |= {"state": "Follower", "leader": "node2"}
-    headlines_while_writing(driver, [*commits, 50])
-
-    assert driver.state.outages[0].rise == rise
-
-
-def test_commit_rise_ignores_a_dip_before_the_outage() -> None:
-    driver = SpecDriver(state="Follower", leader="node2")
-    headlines_while_writing(driver, [12] * 8 + [2, 13, 1])
-    for term in range(6, 14):
-        driver.data |= {"state": "Candidate", "leader": "", "term": term}
-        headlines_while_writing(driver, [0])
-
-    driver.data |= {"state": "Leader", "leader": "node1"}
-    headlines_while_writing(driver, [4] + [12] * 6)
-
-    assert driver.state.outages[0].rise == CommitRise(4, 108)
 
 
 def test_two_of_three_gateways_are_available_until_one_is_lost() -> None:

@@ -6,7 +6,6 @@ If a server implements only the basic Helios protocol, commits are the only evid
 from bisect import bisect
 from collections.abc import Sequence
 from itertools import pairwise
-from statistics import median
 from typing import Final
 
 from helios_desktop.core.cluster.state import WriteProgress
@@ -64,12 +63,6 @@ def is_advancing(evidence: Evidence) -> bool:
 def late_status_ns(capabilities: Capabilities) -> int:
     """Return the longest interval between advances in which no status can have lacked new commits."""
     return BUSY_GAP_NS * capabilities.status_period_ns // NS
-
-
-def usual_commits(evidence: Evidence, advances: Sequence[WriteProgress], duration_ns: int) -> int:
-    """Return the number of commits in `duration_ns` at the median rate of `advances`, or 0 if there is no rate."""
-    rates = [writes / took_ns for took_ns, writes in _steps(evidence, advances) if took_ns > 0]
-    return round(median(rates) * duration_ns) if rates else 0
 
 
 def was_busy_at(evidence: Evidence, at_ns: EpochNs) -> bool:

@@ -127,8 +127,7 @@ def _outage_note(outage: Outage, incident: Incident) -> str:
     if outage.is_probable:
         return "Nothing was committed while a quorum was not responding."
     if not outage.is_proved:
-        caveat = "Write status unknown on the others."
-        return caveat if outage.rise is None else f"{outage.rise.sentence} {caveat}"
+        return "Write status unknown on the others."
     if outage.ended_ns is None:
         return ""
     if incident.outage_count > 1:
