@@ -29,6 +29,7 @@ from helios_protocol.timestamps import NS, DurationNs, EpochNs
 
 T = TypeVar("T")
 
+GO_DIALECT: Final = "go_gateway"
 KEPT_STATUSES: Final = 8
 KEPT_MEASUREMENTS: Final = 16
 KEPT_COUNTS: Final = 15
@@ -234,6 +235,18 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
     def progress(self) -> int | None:
         """A counter that increases with each write: the revision if available, otherwise the commit index."""
         return self.commit_index if self.revision is None else self.revision
+
+    def has_commit_fallen(self, capabilities: Capabilities) -> bool:
+        """Return whether the commit index is below the applied index, as in the Go server's stall after a snapshot.
+
+        A follower's commit index can then restart at 1, and climb with each failed write. A node that has only just
+        started reports 0.
+        """
+        return capabilities.restarts_log and 0 < (self.commit_index or 0) < (self.applied_index or 0)
+
+    def highest_commit(self, capabilities: Capabilities) -> int | None:
+        """Return the commit index, or the applied index if the commit index has fallen below it."""
+        return self.applied_index if self.has_commit_fallen(capabilities) else self.commit_index
 
     @property
     def has_log_restarted(self) -> bool:

@@ -61,11 +61,12 @@ def _sample_commits(before: ObserverState, after: ObserverState, now_ns: int) ->
     previous = before.report.status
     status = after.report.status
     last = after.commit_sample
-    if status is None or status.value.commit_index is None:
+    index = None if status is None else status.value.highest_commit(after.capabilities)
+    if status is None or index is None:
         return replace(after, commit_sample=None)
 
     has_no_leader = status.value.has_leader is False
-    sample = CounterSample(now_ns, status.value.commit_index, after.status_clock.delay_ns, is_starting=has_no_leader)
+    sample = CounterSample(now_ns, index, after.status_clock.delay_ns, is_starting=has_no_leader)
     if previous is None or last is None:
         return replace(after, commit_sample=sample)
     if previous.observation.epoch != after.connection.epoch or sample.value < last.value:

@@ -91,13 +91,24 @@ def _claims(voters: Mapping[str, ObserverState], evidence: Evidence) -> list[_Cl
 def _is_deposed(claim: _Claim, leaderless: Collection[str], evidence: Evidence) -> bool:
     """Return whether a member that claims to be leader has been deposed.
 
-    True if another member has been leader in a later term. Also true if the member has lost its quorum because voters
-    have become leaderless or moved to a later term.
+    True if another member has been leader in a later term, or is named as such. Also true if the member has lost its
+    quorum because voters have become leaderless or moved to a later term.
     """
     in_later_term = _count_later(claim.term, evidence)
     without_leader = sum(evidence.valid_observers[node].report.reported_ns > claim.at_ns for node in leaderless)
     is_deserted = evidence.lacks_quorum_without(max(in_later_term, without_leader))
-    return is_deserted or _is_replaced(claim.node, claim.term, evidence)
+    return is_deserted or _has_named_successor(claim, evidence) or _is_replaced(claim.node, claim.term, evidence)
+
+
+def _has_named_successor(claim: _Claim, evidence: Evidence) -> bool:
+    """Return whether a member follows another leader in a later term, and the claimant is not known to commit.
+
+    The protocol does not promise that a leader steps down when it is cut off.
+    """
+    statuses = filter(None, map(evidence.status, evidence.valid_observers))
+    terms = (status.term or 0 for status in statuses if status.leader not in (None, claim.node))
+    is_named = any(claim.term < term <= (evidence.state.term or 0) for term in terms)
+    return is_named and evidence.can_commit(claim.node) is not True
 
 
 def _are_responses_overdue(claim: _Claim, followers: Collection[str], evidence: Evidence) -> bool:

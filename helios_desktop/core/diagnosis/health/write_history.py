@@ -9,7 +9,7 @@ from helios_desktop.core.diagnosis.health.commits import is_busy, late_status_ns
 from helios_desktop.core.diagnosis.health.evidence import Evidence
 from helios_desktop.core.diagnosis.health.writes import KEPT_ADVANCES, WriteVerdict
 from helios_desktop.core.model.health import Writes
-from helios_desktop.core.model.member_report import Sourced
+from helios_desktop.core.model.member_report import MemberStatus, Sourced
 from helios_protocol.timestamps import NS, EpochNs
 
 _SLOWNESS_KEPT_NS: Final = 600 * NS  # heuristic: spans many of etcd's round-trip measurement intervals
@@ -29,7 +29,7 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
     if latest is None:
         return history
     status = latest.value
-    progress = status.progress
+    progress = _progress(status, observer)
     if progress is None or (history.highest is not None and progress <= history.highest.value):
         return history
 
@@ -39,6 +39,7 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
     if (
         history.highest is None
         or previous is None
+        or status.has_commit_fallen(observer.capabilities)
         or observer.connection.is_catching_up
         or observer.freshness.steady_ns == latest.at_ns
     ):
@@ -49,7 +50,7 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
     if advances and status.has_leader is False:
         term = advances[-1].term  # a candidate's entries were committed in an earlier term
     # If this member was lagging, the writes may predate its previous status.
-    is_behind = (previous.progress or 0) < history.highest.value
+    is_behind = (_progress(previous, observer) or 0) < history.highest.value
     after_ns = min(previous.after_ns, history.highest.at_ns) if is_behind else previous.after_ns
     advance = WriteProgress(term, after_ns, status.at_ns, progress)
 
@@ -62,6 +63,10 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
         advance = replace(advances[-1], later_ns=advance.last_write_ns)
         advances = advances[:-1]
     return replace(history, highest=highest, advances=(*advances[1 - KEPT_ADVANCES :], advance))
+
+
+def _progress(status: MemberStatus, observer: ObserverState) -> int | None:
+    return status.highest_commit(observer.capabilities) if status.revision is None else status.revision
 
 
 def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None) -> WriteHistory:

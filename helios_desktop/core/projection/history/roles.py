@@ -98,11 +98,17 @@ def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
         for leadership in state.leaderships
     ]
 
-    # Outages take precedence, because a leadership span only ends once the monitor notices the loss. The exception is a
-    # leader that kept its role while committing nothing.
+    # Outages take precedence, because a leadership span only ends once the monitor notices the loss. The exceptions are
+    # a leader that was elected during the outage, and one that kept its role while committing nothing.
+    elections_ns = {leadership.elected_ns for leadership in state.leaderships}
+    successors = [
+        interval
+        for interval in with_leader
+        if interval.since_ns in elections_ns and _interval_at(leaderless, interval.since_ns)
+    ]
     fully_leaderless = [interval for interval in leaderless if interval.outage and not interval.outage.had_leader]
     uncertain = list(_uncertain_ends(leaderless, with_leader, state.now_ns))
-    return _flatten([no_data, fully_leaderless, uncertain, with_leader, leaderless], state)
+    return _flatten([no_data, successors, fully_leaderless, uncertain, with_leader, leaderless], state)
 
 
 def _flatten(layers: Sequence[Sequence[LeadershipInterval]], state: ClusterState) -> tuple[LeadershipInterval, ...]:

@@ -180,3 +180,30 @@ def test_leader_stays_deposed_by_later_terms() -> None:
     driver.status("node1", "Leader", members=members)
     driver.tick()
     assert driver.state.health.leader is None
+
+
+def test_named_successor_deposes_a_cut_off_leader() -> None:
+    driver = ReducerDriver("node1", "node2")
+    for commit in (100, 150, 200):
+        driver.beat(commit=commit, but=("node3",))
+        driver.wait(5)
+
+    for commit in (250, 300, 350):
+        driver.status("node2", "Follower", 3, commit, leader="node3")
+        assert driver.state.health.leader == "node3"
+        driver.status("node1", "Leader", 1, 200)
+        driver.wait(5)
+        assert driver.state.health.leader == "node3"
+
+
+def test_dead_leader_is_not_partitioned_before_its_successor_reports() -> None:
+    driver = ReducerDriver("node1", "node2", "node3")
+    for commit in (100, 150, 200):
+        driver.wait(5)
+        driver.beat(commit=commit)
+    driver.wait(4)
+
+    driver.status("node2", "Follower", 3, 250, leader="node3")
+
+    assert driver.state.health.leader == "node3"
+    assert not driver.state.health.members["node1"].is_lost

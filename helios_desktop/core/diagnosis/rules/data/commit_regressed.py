@@ -48,7 +48,9 @@ def find_regressions(context: RuleContext, last_finding: Callable[[str], Finding
         indices = [status.commit_index for status in statuses if status.commit_index is not None]
         earlier = last_finding(node)
         earlier_highest = 0 if earlier is None else int(earlier.value or 0)
-        highest = max(0, earlier_highest, *indices)
+        # On the Go server, the applied index reveals a fall from before the monitor connected.
+        reached = (status.highest_commit(observer.capabilities) or 0 for status in statuses[:-1])
+        highest = max(0, earlier_highest, *indices, *reached)
 
         # A single status may be delayed, and only a later uptime report rules out a restart.
         if len(indices) < 2 or max(indices[-2:]) >= highest or report.status is None:
