@@ -3,12 +3,14 @@
 from collections.abc import Sequence
 from typing import Any
 
+from msgspec.structs import replace
+
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.incidents.advice import steps
 from helios_desktop.core.diagnosis.incidents.title import title_of
 from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.diagnosis.rules.rule import Step
-from helios_desktop.core.model.incident import Fault, Incident, Title
+from helios_desktop.core.model.incident import Fault, Incident
 from helios_protocol.timestamps import NS
 
 
@@ -23,9 +25,13 @@ def incident_of(
     defaults: dict[str, Any] = {
         "subject": faults[0].node or cause,
         "is_closed": until_ns is not None,
-        "title": title_of(faults) if cause in RULES else Title(),
     }
-    return Incident(opened_ns=since_ns, faults=faults, **defaults | fields)
+    incident = Incident(opened_ns=since_ns, faults=faults, **defaults | fields)
+    return with_title(incident) if cause in RULES and "title" not in fields else incident
+
+
+def with_title(incident: Incident) -> Incident:
+    return replace(incident, title=title_of(incident))
 
 
 def steps_for(cause: str, nodes: Sequence[str], state: ClusterState, over_ns: int | None = None) -> list[Step]:

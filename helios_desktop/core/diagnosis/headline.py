@@ -25,9 +25,8 @@ from helios_desktop.core.model.health import (
 from helios_desktop.core.model.incident import Fault, Incident, Votes
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
-from helios_desktop.core.model.times import observed_text
 from helios_desktop.core.sources.net.failures import explain
-from helios_desktop.core.text.formatting import age_text, length_text
+from helios_desktop.core.text.formatting import age_text, length_text, minimum_text
 from helios_desktop.core.text.sentences import members_text, plural
 from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS, EpochNs
@@ -223,8 +222,10 @@ def headline_duration(state: ClusterState, health: ClusterHealth, now_ns: EpochN
         return age_text(minutes * _MINUTE_NS)
 
     fault = _headline_fault(state, health)
-    if fault is not None and fault.sleeps_ns:
-        return f"at least {observed_text((since_ns, now_ns), fault.sleeps_ns)}"
+    if fault is not None and fault.is_partly_unobserved:
+        incident = next(incident for incident in state.open_incidents if fault in incident.faults)
+        minimum = minimum_text(incident.observed_ns(fault))
+        return minimum and f"at least {minimum}"
     length = length_text(since_ns, now_ns)
     return length if _is_start_seen(state, health) else f"at least {length}"
 

@@ -39,8 +39,3 @@ def total_ns(periods: Iterable[RangeNs]) -> int:
 def slept_text(period: RangeNs, sleeps: Sequence[RangeNs]) -> str:
     """Format the part of a period in which the monitor slept, like `2 h not observed`."""
     return f"{total_length_text(without(period, without(period, sleeps)))} not observed"
-
-
-def observed_text(period: RangeNs, sleeps: Sequence[RangeNs]) -> str:
-    """Format the length of a period without the monitor's sleeps, like `35 s`."""
-    return total_length_text(without(period, sleeps))

@@ -157,11 +157,11 @@ def test_report_describes_incidents_of_both_runs(failing_runs: Path) -> None:
     assert page.one("p", class_="top").one("b").text == "unnamed"
     assert page.one("header").classes() == {"degraded"}
     assert [article.one("h2").text for article in page.all("article")] == [
-        "node2 was down for at least 4 s",
+        "node2 was down for at least 3 s",
         "node3 is down (4 s so far)",
     ]
     assert event_row_texts(page)[:3] == [
-        "08:00:02 node2 was down. End not recorded. · unknown · > 4 s",
+        "08:00:02 node2 was down. End not recorded. · unknown · > 3 s",
         "08:00:02 node2 reported an error: Failed to retrieve cluster status",
         "08:00:06 No data. Nothing was recorded: the cluster was not being monitored. · 08:00:50 · 44 s",
     ]
@@ -173,5 +173,5 @@ def test_report_about_incident_of_earlier_run(failing_runs: Path) -> None:
     (incident,) = run_from(0, ("node2",)).state.open_incidents
     page = report(failing_runs, about=incident.key)
     assert page.all("article") == []
-    assert page.one("h1").text == "node2 was down for at least 4 s; no data for 44 s"
+    assert page.one("h1").text == "node2 was down for at least 3 s; no data for 44 s"
     assert page.one("header").classes() == set()

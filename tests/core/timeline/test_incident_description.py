@@ -9,11 +9,10 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.headline import headline_since_ns
-from helios_desktop.core.diagnosis.incidents.title import title_of
 from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Reachability
-from helios_desktop.core.model.incident import ELECTED_CLUE, LOST_CLUE, Clue, Incident, Votes
+from helios_desktop.core.model.incident import ELECTED_CLUE, LOST_CLUE, Clue, FindingSpan, Incident, Votes
 from helios_desktop.core.projection.reducer import apply_observation
 from helios_desktop.core.text.formatting import length_text, plain_numbers
 from helios_desktop.core.timeline.incident_description import IncidentDescription, describe_incident
@@ -23,7 +22,7 @@ from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.replays.lab.truth import Truth, gaps
 from tests.replays.simulation.faults import CAUSES
 from tests.replays.simulation.run import ALL_GATEWAYS, Run, Scenario
-from tests.support.incidents import incident_of
+from tests.support.incidents import incident_of, with_title
 from tests.tools.lab.catalogue import FAULTS
 
 
@@ -97,7 +96,7 @@ def test_present_tense_only_while_monitoring() -> None:
     assert description.steps[0].what.startswith("Read the logs on n1")
     description = describe_incident(incident, replace(state, open_incidents=()), UTC, incident.since_ns + 20 * NS)
     assert description.title == "n1 was probably stuck after a restart"
-    assert description.duration.split() == ["for", "at", "least", "20", "s"]
+    assert description.duration.split() == ["for", "at", "least", "15", "s"]  # the fault was found after 5 s
     assert description.period.endswith("End not recorded.")
 
 
@@ -279,7 +278,9 @@ def test_ongoing_incident_duration_is_monotonic() -> None:
     [(True, "(at least 30 s so far, 20 s not observed)"), (False, "for at least 30 s (20 s not observed)")],
 )
 def test_duration_leaves_out_a_sleep(is_open: bool, duration: str) -> None:
-    incident = replace(incident_of("stopped", ["a"], 10 * NS), sleeps_ns=((20 * NS, 40 * NS),))
+    span = FindingSpan(cause="stopped", node="a", since_ns=5 * NS, until_ns=60 * NS, found_ns=10 * NS, last_ns=60 * NS)
+    incident = incident_of("stopped", ["a"], 5 * NS, spans=(span,))
+    incident = replace(incident, sleeps_ns=((20 * NS, 40 * NS),))
     state = ClusterState(now_ns=60 * NS, open_incidents=(incident,) if is_open else ())
 
     assert plain_numbers(describe_incident(incident, state, UTC, 60 * NS).duration) == duration
@@ -288,7 +289,7 @@ def test_duration_leaves_out_a_sleep(is_open: bool, duration: str) -> None:
 def test_title_counts_earlier_events_and_omits_the_measurement() -> None:
     slow = incident_of("slow_replication", ["a"], 100 * NS, detail="200 ms")
     faults = (*incident_of("slow_disk", ["b"], 10 * NS, 20 * NS, severity=Severity.NOTICE).faults, *slow.faults)
-    incident = replace(slow, faults=faults, title=title_of(faults))
+    incident = with_title(replace(slow, faults=faults))
 
     title = describe_incident(incident, ClusterState(), UTC).title
 
@@ -298,7 +299,7 @@ def test_title_counts_earlier_events_and_omits_the_measurement() -> None:
 def test_title_with_several_causes_has_no_duration() -> None:
     stop = incident_of("stopped", ["a"], 10 * NS, 20 * NS)
     faults = (*stop.faults, *incident_of("frozen", ["b"], 30 * NS, 50 * NS).faults)
-    both = replace(stop, faults=faults, title=title_of(faults))
+    both = with_title(replace(stop, faults=faults))
 
     assert plain_numbers(describe_incident(stop, ClusterState(), UTC).duration) == "for 10 s"
     assert describe_incident(both, ClusterState(), UTC).duration == ""

@@ -13,7 +13,7 @@ from helios_desktop.core.diagnosis.rules.rule import Scope
 from helios_desktop.core.model.event import Event, sanitize_line
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Fault, Incident
-from helios_desktop.core.model.times import observed_text, total_ns, without
+from helios_desktop.core.text.formatting import length_text, minimum_text
 from helios_desktop.core.text.sentences import as_sentence
 from helios_protocol.timestamps import DurationNs, EpochNs
 
@@ -30,7 +30,7 @@ class IncidentRow(Struct, frozen=True, kw_only=True):
         last_ns: The current time if `is_open`, otherwise the time at which the incident was last observed.
         is_open: Whether a monitor still tracks the incident.
         duration_ns: The time from the incident's start to its last known activity.
-        shortest_ns: `duration_ns` without the monitor's sleeps.
+        shortest_ns: `duration_ns`, or the minimum duration if part of the incident was not observed.
         duration: The formatted duration: `20 s`, `> 20 s` for a lower bound, `≈ 20 s` while recovering, or "".
         state: `ongoing`, `recovering` or `end unknown`, or "" if the incident is over.
         what: The incident's title as a sentence, with a suffix such as `; n2 took over` after a failover.
@@ -69,21 +69,24 @@ def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False)
         as_shown = incident
         until_ns = incident.over_ns or last_ns
         state = "recovering" if is_over else "ongoing"
-        sign = "≈ " if is_over else ""
-        if not incident.is_begin_seen:
-            sign = "> "
+        is_measured = incident.is_begin_seen
     else:
         as_shown = incident.cut_off(last_ns)
         until_ns = incident.lasted_until_ns(last_ns)
         state = "" if incident.is_end_seen else END_UNKNOWN
-        sign = "" if incident.is_end_seen and incident.is_begin_seen else "> "
+        is_measured = incident.is_end_seen and incident.is_begin_seen
 
     since_ns = incident.since_ns
     has_duration = incident.title.has_duration or not (is_over or incident.is_countdown)
-    period = since_ns, max(since_ns, until_ns)
-    if incident.sleeps_during(*period):
-        sign = "> "
-    duration = sign + observed_text(period, incident.sleeps_ns) if has_duration and until_ns > since_ns else ""
+    if is_measured and not incident.sleeps_during(since_ns, until_ns):
+        shortest_ns = max(0, until_ns - since_ns)
+        sign = "≈ " if is_open and is_over else ""
+        duration = sign + length_text(since_ns, until_ns) if shortest_ns else ""
+    else:
+        outage_ns = sum(outage.shortest_ns for outage in incident.outages)
+        shortest_ns = max(incident.observed_ns(*incident.faults), outage_ns)
+        minimum = minimum_text(shortest_ns)
+        duration = minimum and f"> {minimum}"
 
     title = as_shown.title.present if as_shown.over_ns is None else as_shown.title.past
     what, outage = as_shown.clauses(title)
@@ -94,8 +97,8 @@ def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False)
         last_ns=last_ns,
         is_open=is_open,
         duration_ns=max(0, until_ns - since_ns),
-        shortest_ns=total_ns(without(period, incident.sleeps_ns)),
-        duration=duration,
+        shortest_ns=shortest_ns,
+        duration=duration if has_duration else "",
         state=state,
         what=as_sentence(what, *incident.names),
         writes=as_sentence(outage, *incident.names) if outage else _other_effect(as_shown),
@@ -132,7 +135,8 @@ def episode_rows(row: IncidentRow) -> list[IncidentRow]:
     for episode in episodes:
         own_spans = tuple(span for owner, span in spans if owner is episode)
         own_outages = tuple(outage for owner, outage in outages if owner is episode)
-        piece = replace(incident, faults=tuple(episode), title=title_of(episode), spans=own_spans, outages=own_outages)
+        piece = replace(incident, faults=tuple(episode), spans=own_spans, outages=own_outages)
+        piece = replace(piece, title=title_of(piece))
         if episode is not episodes[-1]:
             piece = replace(piece, is_closed=True, new_leader=None)
         rows.append(incident_row(piece, row.last_ns, is_open=row.is_open))

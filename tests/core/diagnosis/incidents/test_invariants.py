@@ -157,7 +157,7 @@ def test_sleep_of_the_monitor_does_not_lengthen_a_fault() -> None:
     cluster = Findings()
     cluster.hold(12, "frozen b")
     cluster.hold(1, tick_s=70)
-    assert cluster.state.open_incidents[0].title.timed == "b was frozen for at least 12\xa0s"
+    assert cluster.state.open_incidents[0].title.timed == "b was frozen for at least 11\xa0s"
 
 
 def test_long_downtime_does_not_absorb_later_faults() -> None:
@@ -208,7 +208,7 @@ def test_lower_bound_holds_for_shorter_fault() -> None:
     cluster.hold(10, "frozen a", "frozen b")
     cluster.hold(30, "frozen b")
     cluster.hold(1, tick_s=70)
-    assert cluster.state.open_incidents[0].title.timed == "a and b were frozen for at least 10\xa0s"
+    assert cluster.state.open_incidents[0].title.timed == "a and b were frozen for at least 9\xa0s"
 
 
 @pytest.mark.slow
