@@ -19,7 +19,7 @@ from helios_desktop.core.cluster.state import (
 from helios_desktop.core.diagnosis.health.leader import is_reported_stopped
 from helios_desktop.core.diagnosis.rules.adviser import adviser_of
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Reachability
-from helios_desktop.core.model.member_report import Role, safe_name
+from helios_desktop.core.model.member_report import GO_DIALECT, Role, safe_name
 from helios_desktop.core.model.observation import CONNECTED, Kind, Phase
 from helios_desktop.core.projection.history.sampling import find_range_reporter
 from helios_desktop.core.projection.history.series import is_heartbeat
@@ -275,7 +275,14 @@ def _uptime_text(uptime_ns: int) -> str:
 
 
 def _total_uptime_ns(context: NodeContext) -> int | None:
-    return None if context.report.uptime is None else context.report.uptime.value.total_ns
+    """Return the uptime of the earlier sessions plus the current uptime, which advances between reports."""
+    report = context.report.uptime
+    if report is None or report.value.total_ns is None:
+        return None
+    reported_ns = report.value.current_ns or 0
+    earlier_ns = max(0, report.value.total_ns - reported_ns)
+    confirmed_ns = reported_ns + max(0, context.report.reported_ns - report.at_ns)  # if the node has gone silent
+    return earlier_ns + (_uptime_ns(context) or confirmed_ns)
 
 
 def _sessions(context: NodeContext) -> int | None:
@@ -610,6 +617,8 @@ def status_panels(context: NodeContext, rpc: str) -> tuple[PanelDefinition, ...]
     if not context.is_helios:
         return ()
     gateway = PanelDefinition(Panel.GATEWAY, _GATEWAY_VALUES, context.observer.name)
+    if context.observer.capabilities.dialect == GO_DIALECT:
+        return _SNAPSHOT_PANEL, _UPTIME_PANEL, gateway  # it reports latency per peer, which the graph shows
     return _SNAPSHOT_PANEL, _UPTIME_PANEL, _latency_panel(context.observer, rpc), gateway
 
 

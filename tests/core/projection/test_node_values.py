@@ -4,7 +4,9 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.member_report import MemberReport
 from helios_desktop.core.projection.node_values import NodeContext, latency_value
+from helios_protocol.endpoints import RestCall
 from helios_protocol.messages import Status
+from tests.support.reducer_driver import ReducerDriver
 from tests.support.spec_messages import GATEWAY, SpecDriver
 
 
@@ -40,3 +42,18 @@ def test_unmonitored_node_needs_new_round_trips() -> None:
     assert latency is not None
     assert latency.label == "Latency, avg"
     assert list(map(latency.current, contexts)) == [2.0, None]
+
+
+def test_go_status_keeps_the_snapshot_duration() -> None:
+    driver = ReducerDriver("node1")
+    snapshot = {"has_snapshot": True, "latest_snapshot_index": 9}
+    driver.real_status("node1", snapshot=snapshot)
+    driver.rest("node1", RestCall.SNAPSHOT, snapshot | {"last_creation_time_ms": 12})
+
+    durations = []
+    for index in (9, 10):
+        driver.real_status("node1", snapshot=snapshot | {"latest_snapshot_index": index})
+        reported = driver.observer("node1").report.snapshot
+        durations.append(reported and reported.value.duration_ms)
+
+    assert durations == [12, None]

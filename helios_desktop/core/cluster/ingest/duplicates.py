@@ -12,8 +12,8 @@ from helios_desktop.core.cluster.state import ClusterState, ObserverState, Pendi
 from helios_desktop.core.model.event import Event, Fact
 from helios_desktop.core.model.event_cache import event_bytes
 from helios_desktop.core.model.member_report import role_of
-from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
-from helios_protocol.message_types import CHANGE_BODIES
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Kind, Observation
+from helios_protocol.message_types import CHANGE_BODIES, PERIODIC_TYPES
 from helios_protocol.messages import Body, CustomMetrics, PeerChange, Snapshot, StateChange
 
 SAME_CHANGE_WITHIN_NS: Final = 3 * STATUS_PERIOD_NS
@@ -129,12 +129,22 @@ def complete_pushes(state: ClusterState, after: ObserverState, observation: Obse
     )
 
 
+def attribute_early_events(state: ClusterState, observer: ObserverState) -> list[Event]:
+    """Return copies of the events that a gateway sent before its first status, with that status's node."""
+    early = (pending.event for pending in state.pending_events.values() if pending.missing == "node")
+    return [
+        replace(event, node=observer.node or "", completes=event)
+        for event in early
+        if event.observer == observer.name and event.at_ns >= observer.connection.connected_ns
+    ]
+
+
 def remember_events(state: ClusterState, events: list[Event], missing: str) -> ClusterState:
     """Remember events in the state, so that a later report of the same change can be merged into them.
 
     An event is remembered only if a second report might follow. This applies to changes that the monitor inferred,
-    pushed changes with a missing field, and all membership changes. The oldest entries are evicted when the size limits
-    are exceeded.
+    pushed changes with a missing field, messages from before the first status, and all membership changes. The oldest
+    entries are evicted when the size limits are exceeded.
 
     Args:
         state: The state after an observation. It is not modified; the updated state is returned.
@@ -143,11 +153,16 @@ def remember_events(state: ClusterState, events: list[Event], missing: str) -> C
     """
     pending_events: dict[PendingKey, PendingEvent] | None = None  # copy on write
     for event in events:
-        key = _key(event) if event.body.__class__ in CHANGE_BODIES else None
+        is_derived = event.is_derived
+        if _is_early(event.completes or event):
+            key: PendingKey | None = PendingKey(event.type, event.observer, event.at_ns)
+            is_room = len(state.pending_events) < MAX_PENDING // 2  # a gateway may never send a status
+            missing_field = "node" if is_room and not event.node else ""
+        else:
+            key = _key(event) if event.body.__class__ in CHANGE_BODIES else None
+            missing_field = "" if is_derived or event.completes is not None else missing
         if key is None:
             continue
-        is_derived = event.is_derived
-        missing_field = "" if is_derived or event.completes is not None else missing
         may_be_completed = is_derived or missing_field or type(event.body) is PeerChange
         if may_be_completed or key in state.pending_events:
             if pending_events is None:
@@ -163,6 +178,12 @@ def remember_events(state: ClusterState, events: list[Event], missing: str) -> C
         oldest_key = next(iter(pending_events))
         size -= event_bytes(pending_events.pop(oldest_key).event)
     return replace(state, pending_events=pending_events)
+
+
+def _is_early(event: Event) -> bool:
+    """Return whether a gateway sent a notable message before a status named its node."""
+    is_message = event.observation.kind is Kind.FRAME and not event.is_derived
+    return is_message and not event.node and event.type not in PERIODIC_TYPES
 
 
 def _key(event: Event) -> PendingKey | None:

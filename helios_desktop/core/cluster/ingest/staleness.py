@@ -51,7 +51,10 @@ def current_latency(observer: ObserverState, now_ns: EpochNs) -> Sourced[Latency
     """
     latency = observer.report.latency
     role = observer.report.role
-    if latency is None or (role is not None and role.value is Role.FOLLOWER and role.at_ns > latency.at_ns):
+    if latency is None:
+        return None
+    is_first_role = role is not None and role.at_ns == observer.freshness.steady_ns
+    if role is not None and role.value is Role.FOLLOWER and role.at_ns > latency.at_ns and not is_first_role:
         return None
     return latency if latency.at_ns >= _uninterrupted_since_ns(observer, latency, now_ns) else None
 

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Iterator
+from fractions import Fraction
 from typing import Final
 
 from helios_desktop.core.cluster.ingest.counter_samples import is_rate_interval
@@ -62,6 +63,8 @@ def add_samples(store: SeriesStore, before: ClusterState, after: ClusterState, o
     else:
         sample_metrics(store, before, after, observer)
     _sample_ranges(store, before, after, observation)
+    if observer is not None and has_status and old_status is None:
+        _name_sender(store, after, observer)
 
     if observer is None or observer.connection.is_catching_up:
         return  # the gateway repeats old values after a reconnect
@@ -183,7 +186,7 @@ def _add_ranges(store: SeriesStore, state: ClusterState, old_observer: ObserverS
     def add(key: SeriesKey, value: float, valid_s: float = math.inf) -> None:
         store.append(key, value, state, observer, state.now_ns, valid_s=valid_s)
 
-    sender = SeriesKey("sender", observer.node or observer.name, "value")
+    sender = _sender_key(observer)
     marks = store.get(sender)
     if marks is None or not marks.is_lasting:
         add(sender, 1)
@@ -206,6 +209,22 @@ def _add_ranges(store: SeriesStore, state: ClusterState, old_observer: ObserverS
             # Measure the interval between RPCs, so that the line stays continuous even if most messages report none.
             called_ns = old_observer.interval_means.get(rpc, IntervalMean()).called_ns or state.now_ns
             add(mean_key, mean.mean_ms, valid_for_s(state.now_ns - called_ns))
+
+
+def _sender_key(observer: ObserverState) -> SeriesKey:
+    if observer.node is None:
+        return SeriesKey("sender", "", "value", observer.name)
+    return SeriesKey("sender", observer.node, "value")
+
+
+def _name_sender(store: SeriesStore, state: ClusterState, observer: ObserverState) -> None:
+    """Attribute the latency that a server sent before its first status to the node that the status names."""
+    marks = store.get(SeriesKey("sender", "", "value", observer.name))
+    if marks is None or observer.node is None or marks.last_s < observer.connection.connected_ns / NS:
+        return
+    since_ns = round(Fraction(marks.last_s) * NS)  # exact: of two marks with the same time, the named one applies
+    store.append(_sender_key(observer), 1, state, observer, since_ns, valid_s=math.inf)
+    marks.end(state.now_ns / NS)
 
 
 def _add_lags(store: SeriesStore, before: ClusterState, after: ClusterState) -> None:

@@ -90,7 +90,8 @@ class SeriesKey(Struct, frozen=True, order=True):
             - "measured": a rule-defined graph.
             - "rpc_range": min/avg/max latency in milliseconds, from a server without percentiles. If the server's "avg"
               is cumulative, an extra "interval mean" series holds the mean between consecutive messages.
-            - "sender": marks the periods in which node `name` supplies the "rpc_range" series.
+            - "sender": marks the periods in which node `name` supplies the "rpc_range" series. Until the node is
+              known, `name` is "" and `observer` is set.
             - "delay": the estimated transit delay of custom metrics messages, in seconds.
         name: The RPC type (such as `append_entries`), peer ID, metric name or graph key, or "".
         stat: The statistic, such as "p99", or "value" if there is only one.

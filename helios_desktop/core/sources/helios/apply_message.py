@@ -313,7 +313,10 @@ def _apply_go_fields(
     if status.snapshot is not None:
         # After a reconnect, the known snapshot may have been on a disk that was since wiped.
         if status.snapshot.has_snapshot or snapshot is None or snapshot.observation.epoch != observation.epoch:
-            snapshot = Sourced(status.snapshot.latest(), observation)
+            latest = status.snapshot.latest()
+            if snapshot is not None and snapshot.value.index == latest.index and latest.duration_ms is None:
+                latest = replace(latest, duration_ms=snapshot.value.duration_ms)  # only the REST response has it
+            snapshot = Sourced(latest, observation)
     elif status.snapshot_last is not None and status.snapshot_last > 0:
         old_index = None if snapshot is None else snapshot.value.index
         if status.snapshot_last != old_index:

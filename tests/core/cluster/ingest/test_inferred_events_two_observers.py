@@ -48,7 +48,8 @@ def test_late_report_from_another_gateway_is_no_new_event(part: str) -> None:
     driver.wait(5)
     driver.real_status("gw2", node="node1")
     driver.wait(5)
-    assert types(driver.real_status("gw2", node="node1", **{part: AFTER[part]})) == []
+    later = AFTER | {"uptime_stats": AFTER["uptime_stats"] | {"current_uptime_ms": 12_000}}
+    assert types(driver.real_status("gw2", node="node1", **{part: later[part]})) == []
 
 
 def test_push_from_one_gateway_is_not_inferred_from_the_other() -> None:
