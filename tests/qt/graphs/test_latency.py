@@ -7,6 +7,7 @@ from PySide6.QtCore import QSettings, Qt
 from PySide6.QtWidgets import QComboBox
 from pytestqt.qtbot import QtBot
 
+from helios_desktop.core.projection.history.series import ALL_RPCS
 from helios_desktop.qt.graphs.graph_list import listed_graphs, toggle_in_view
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.navigation.view_context import ViewContext
@@ -307,3 +308,14 @@ def test_long_range_plots_spike_between_refreshes(panel: GraphsPanel, live: Fake
     panel.refresh()
 
     assert ["node2", "4 ms", "4 ms", "90 ms"] in legend(panel)
+
+
+def test_mix_of_rpc_types_gets_no_second_graph(panel: GraphsPanel, live: FakeCluster) -> None:
+    stats = {"count": 9, "avg_value_ms": 2.0, "min_value_ms": 1.0, "max_value_ms": 3.0, "p99_value_ms": 3.0}
+    live.frame("node1", "latency", {"peers": {"node2": {"aggregated": stats}}})
+    run(live, 10)
+    show(panel.view, live.monitor)
+
+    selection = ensure_drawn(panel).selection
+    assert list(selection.latencies) == ["append_entries", ALL_RPCS]
+    assert not any(ALL_RPCS in key for key in selection.graphs)

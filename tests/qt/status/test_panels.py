@@ -20,6 +20,7 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.qt.settling import settle
+from tests.support.captured_cluster import replay
 from tests.support.etcd.captures import START_NS, observations
 from tests.support.fakes import FakeCluster
 from tests.support.qt import user
@@ -51,7 +52,7 @@ async def watch(window: MainWindow, fake: FakeCluster, size: tuple[int, int] = (
 @pytest.fixture
 def nodes(qtbot: QtBot, view: ViewContext) -> NodeCards:
     """Return a visible column of cards with room for all panels."""
-    cards = NodeCards(view, can_add=lambda: True)
+    cards = NodeCards(view, can_add=lambda: len(view.state.members) > len(view.state.observers))
     qtbot.addWidget(cards)
     cards.stack(600, has_panels=True)
     cards.resize(420, 600)
@@ -332,3 +333,19 @@ def test_etcd_member_has_no_panels(nodes: NodeCards, view: ViewContext) -> None:
 
     assert only_monitored_node(view.state) is not None
     assert not set(visible_panels(nodes)) & set(STATUS_PANELS)
+
+
+def go_leader() -> FakeCluster:
+    fake = FakeCluster(f"http://{GATEWAY}")
+    replay(fake, "steady_leader_60s_query.jsonl", GATEWAY, 20)
+    return fake
+
+
+def test_go_leader_offers_addresses_and_has_no_latency_panel(nodes: NodeCards, view: ViewContext, qtbot: QtBot) -> None:
+    panels = show_cards(nodes, view, go_leader())
+
+    assert len(nodes.cards) == 3
+    assert visible_panels(nodes) == [Panel.PEERS, Panel.SNAPSHOT, Panel.UPTIME, Panel.GATEWAY]
+    assert text_on(panels[Panel.PEERS]) == "Peers not monitored Add addresses…"
+    with qtbot.waitSignal(nodes.addresses_requested):
+        user.click(panels[Panel.PEERS])
