@@ -147,7 +147,7 @@ def without_sleep(state: ClusterState, since_ns: EpochNs) -> ClusterState:
         state,
         now_ns=state.now_ns + 1,  # the recorder never had this state, so `insert_part` must not join its history to it
         open_incidents=tuple(map(uninterrupted, filter(is_ongoing, state.open_incidents))),
-        last_suspension=None,
+        last_sleep=None,
         blind_spans=tuple(span for span in state.blind_spans if span.until_ns is None or span.until_ns < since_ns),
         gaps=tuple(gap for gap in state.gaps if gap.until_ns is None or gap.until_ns < since_ns),
     )
