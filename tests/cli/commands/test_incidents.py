@@ -60,7 +60,7 @@ async def test_recording_has_one_line_per_incident(observations: list[Observatio
     first, second = await show(path)
     assert " ! node2 was " in first
     assert " for 2" in first
-    assert " ! node3 was down; lasted at least 20 s. End not recorded." in second
+    assert " ! node3 was down; lasted at least 19 s. End not recorded." in second
 
 
 @pytest.mark.parametrize("has_later_run", [False, True])

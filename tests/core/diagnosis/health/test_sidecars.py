@@ -97,7 +97,7 @@ def test_status_gap_not_reported_as_write_pause() -> None:
 
 
 @pytest.mark.slow
-def test_restart_in_closed_incident_has_no_upper_bound() -> None:
+def test_restart_during_a_closed_incident_is_bounded_by_the_last_report() -> None:
     cluster = FakeSpecCluster()
     cluster.report_uptime("node1", 86_400)
     cluster.fail(["node1"], Cause.BAD_CREDENTIALS)
@@ -108,6 +108,5 @@ def test_restart_in_closed_incident_has_no_upper_bound() -> None:
     cluster.report_uptime("node1", 1)
     cluster.run(40)
     _election, restart = incident_rows(cluster.events)
-    assert restart.duration == ""
-    assert [row.duration for row in rows_of_incident(restart)] == [""]
-    assert " for " not in restart.summary
+    assert [row.duration for row in rows_of_incident(restart)] == ["up to 1\xa0min 14\xa0s"]
+    assert "was down for up to 1\xa0min 14\xa0s" in restart.summary
