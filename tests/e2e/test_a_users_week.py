@@ -192,6 +192,10 @@ class _Week(RuleBasedStateMachine):
             await self.connect()
             assert self.monitor is monitor or not only_adds, "adding a gateway has made a gap"
 
+            # An edit can replace a session, whose old socket then still looks connected.
+            edited_ns = self.now_ns()
+            await until(lambda: self.connected(since_ns=edited_ns) == len(gateways))
+
     @rule()
     @step
     async def log_in(self) -> None:
@@ -291,8 +295,9 @@ class _Week(RuleBasedStateMachine):
         assert self.monitor.recording_path is not None
         return self.monitor.recording_path
 
-    def connected(self) -> int:
-        observers = self.monitor.state.observers.values()
+    def connected(self, since_ns: int = 0) -> int:
+        state = self.monitor.state
+        observers = (observer for observer in state.observers.values() if observer.report.reported_ns > since_ns)
         return sum(observer.connection.phase in RECEIVING and not observer.freshness.is_stale for observer in observers)
 
     def sends_snapshots(self, *, is_on: bool) -> bool:
@@ -337,8 +342,8 @@ class _Week(RuleBasedStateMachine):
         state = self.monitor.state
         cluster = self.cluster
         is_current = (state.health.leader, state.health.term) == (cluster.leader, cluster.term)
-        is_compared = state.last_seen is None and {*cluster.members} <= state.members.keys()
-        return is_current and is_compared and self.connected() == len(self.gateways)
+        has_members = {*cluster.members} <= state.members.keys()
+        return is_current and has_members and self.connected() == len(self.gateways)
 
     async def settle(self) -> None:
         cluster = self.cluster

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
+from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import (
@@ -15,6 +16,7 @@ from helios_desktop.core.model.observation import (
     Observation,
     Phase,
     connection_observation,
+    launch,
     tick,
 )
 from helios_desktop.core.projection.history.sampling import add_samples
@@ -108,6 +110,14 @@ class ReducerDriver:
     def tick(self) -> tuple[Event, ...]:
         """Apply a tick at the current time to bring the health status up to date."""
         return self.see(tick(self.now_ns))
+
+    def relaunch(self, *live: str, away_s: float = 60) -> None:
+        """Quit, and continue from the stored state after `away_s`, with new connections to `live`. Clear the events."""
+        self.state = restore(store(self.state))
+        self.now_ns += int(away_s * NS)
+        self.events = []
+        self.see(launch(self.now_ns))
+        self.live(*live)
 
     def live(self, *observers: str) -> tuple[Event, ...]:
         """Simulate a new connection to each gateway."""

@@ -12,8 +12,7 @@ from typing import Any, Final, NamedTuple
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
-from helios_desktop.core.cluster.offline_changes import has_waited
-from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, ObserverState
 from helios_desktop.core.diagnosis import evaluation
 from helios_desktop.core.diagnosis.health.joining import is_unconfigured
 from helios_desktop.core.model.event import Event, OtherCluster
@@ -141,25 +140,31 @@ def _choose_cluster(
         is_same = before.other_cluster is not None and before.other_cluster.value == other.value
         return IdentityCheck(state, before if is_same else _with_other_cluster(before, other), parsed, events)
 
-    # Emit no event at startup, when the response order is arbitrary. `offline_changes.py` detects changes since the
-    # previous run.
-    should_report = was_ours or any(has_waited(state, observer) for observer in state.observers.values())
+    # Emit no event at startup, when the response order is arbitrary.
+    should_report = was_ours or any(_has_waited(state, observer) for observer in state.observers.values())
     if should_report and not is_simulated:
         members = tuple(member.id for member in parsed.report.members.value) if parsed.report.members else ()
         events = (inferred("unknown_members", "", OtherCluster(members), observation, before=None),)
     return _switch_cluster(IdentityCheck(state, before, parsed, events), our_lists, other_group, observation)
 
 
+def _has_waited(state: ClusterState, observer: ObserverState) -> bool:
+    """Return whether a server has reported for a full status period, in which the others could have contradicted it."""
+    steady_since_ns = observer.freshness.steady_ns or state.now_ns
+    return state.now_ns - steady_since_ns >= observer.capabilities.status_period_ns
+
+
 def _our_lists(state: ClusterState) -> dict[str, frozenset[str]]:
     """Return the member lists of the current cluster's gateways, keyed by gateway name.
 
     Gateways that are down are included. Otherwise, a gateway from another cluster could make the monitor switch to that
-    cluster during an outage.
+    cluster during an outage. A list from the last run counts only until its gateway has had time to report.
     """
     member_lists = {}
     for name, observer in state.observers.items():
         can_be_member = observer.node is None or observer.node in state.members
-        if not can_be_member or observer.connection.phase is Phase.CLOSED:
+        is_outdated = not observer.freshness.has_reported and 0 < state.launched_ns < state.now_ns - STALE_AFTER_NS
+        if is_outdated or not can_be_member or observer.connection.phase is Phase.CLOSED:
             continue
         if members := _member_names(observer.report, is_simulated=observer.is_simulated):
             member_lists[name] = members
@@ -207,10 +212,10 @@ def _was_real(state: ClusterState) -> bool:
     This requires a status from this monitoring run, or data from an earlier run. The result is False if any server is
     already marked as simulated.
     """
-    observers = state.observers.values()
+    observers = [*state.observers.values(), *state.earlier_observers.values()]
     if any(observer.is_simulated for observer in observers):
         return False
-    return state.last_seen is not None or any(observer.report.status for observer in observers)
+    return state.mixes_simulation or any(observer.report.status for observer in observers)
 
 
 def _with_other_cluster(observer: ObserverState, other: Sourced[str] | None) -> ObserverState:

@@ -4,13 +4,14 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final
 
 from helios_desktop.core.cluster.checkpoint import REDUCER_VERSION
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.appender import CHECKPOINT_EVERY
 from helios_desktop.core.journal.copying import TimeSlice, split_at_holes
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.journal.notes import PutNote
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Item, Writer
-from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.observation import Observation, is_launch
 from helios_desktop.core.projection.history.event_log import EventLog
 from helios_desktop.core.projection.history.series_store import (
     Versions,
@@ -19,6 +20,7 @@ from helios_desktop.core.projection.history.series_store import (
 from helios_desktop.core.projection.projection import ClusterProjection, blank_projection
 from helios_desktop.core.recordings.handover import as_one_run, group_handovers, unfilled_gaps
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
+from helios_desktop.core.recordings.seek import state_at
 from helios_desktop.core.recordings.slice_start import OnProgress, slice_start
 from helios_desktop.core.system.version import program_version
 
@@ -68,7 +70,7 @@ class RunWriter:
             check_cancelled()
             self._waiting.append(self._projection.apply(observation))
             self._count += 1
-            if self._count % self._checkpoint_every == 0:
+            if self._count % self._checkpoint_every == 0 or is_launch(observation):
                 self.add_checkpoint()
             if len(self._waiting) >= _BATCH:
                 self._write()
@@ -117,20 +119,33 @@ def reprocess_slices(
         on_progress: Called with the number of items written since its last call. May raise to cancel.
     """
     groups = group_handovers([piece for time_slice in slices for piece in split_at_holes(reader, time_slice)])
+    last_state = None
     for group in groups:
-        _write(writer, reader, group, on_progress)
+        last_state = _write(writer, reader, group, last_state, on_progress)
     writer.write(unfilled_gaps(reader.gaps(), groups))
     writer.write([PutNote(note) for note in reader.notes()])
 
 
-def _write(writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], on_progress: OnProgress) -> None:
-    """Write slices that are connected by handovers as one run."""
+def _write(
+    writer: Writer,
+    reader: JournalReader,
+    slices: Sequence[TimeSlice],
+    last_state: ClusterState | None,
+    on_progress: OnProgress,
+) -> ClusterState | None:
+    """Write slices that are connected by handovers as one run, and return the state that a launch continues from.
+
+    `last_state` is the result for the run before.
+    """
     first = slices[0]
     last = slices[-1]
     run = first.run
     projection = blank_projection(run.started_ns, run.first_event)
     if first.starts_mid_run:
         projection = slice_start(reader, first, on_progress).projection()
+    elif any(is_launch(observation) for _seq, observation in reader.observations(first.first_seq - 1, first.first_seq)):
+        projection.state = last_state or state_at(reader, run, first.first_seq)
+        projection.is_restored = True
 
     # The previous run may have grown, so the original numbers can be taken.
     projection.log = EventLog(start=max(projection.log.start, writer.last_event + 1))
@@ -151,3 +166,4 @@ def _write(writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], o
     ended_ns = last.run.ended_ns if last.reaches_run_end else last.last_ns
     if ended_ns is not None:
         writer.end_run(ended_ns)
+    return projection.state if last.reaches_run_end and projection.state.members else None

@@ -5,7 +5,6 @@ import json
 import pytest
 
 from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, restore, store
-from helios_desktop.core.cluster.offline_changes import first_tick, last_seen_in
 from helios_desktop.core.diagnosis.health.role_spans import MAX_REMOVED
 from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
@@ -22,14 +21,6 @@ def report_peers(driver: ReducerDriver, *peers: str) -> dict[str, MemberColour]:
     return {node: colours[node] for node in ("node2", *peers)}
 
 
-def restart(driver: ReducerDriver) -> ReducerDriver:
-    last_seen = last_seen_in(restore(store(driver.state)))
-    assert last_seen is not None
-    new_driver = ReducerDriver("a")
-    new_driver.see(first_tick(new_driver.state.now_ns, last_seen))
-    return new_driver
-
-
 def test_colours_survive_changes_and_restarts() -> None:
     driver = ReducerDriver("a")
     original = report_peers(driver, "node1", "node3")
@@ -38,7 +29,8 @@ def test_colours_survive_changes_and_restarts() -> None:
     assert restore_foreign(store(driver.state)).colour_slots == driver.state.colour_slots
     assert report_peers(driver, "node0", "node3").items() < extended_slots.items()
 
-    driver = restart(restart(driver))  # the run in between reaches no node
+    driver.relaunch()  # this run reaches no node
+    driver.relaunch("a")
     assert report_peers(driver, "node0", "node3").items() < extended_slots.items()
     assert report_peers(driver, "added", "node0", "node1", "node3").items() > extended_slots.items()
 

@@ -13,12 +13,9 @@ from datetime import UTC
 from pathlib import Path
 
 import pytest
-from msgspec.structs import replace
 
 from helios_desktop.cli.exit_codes import CommandError
 from helios_desktop.cli.history import history_of
-from helios_desktop.core.cluster.offline_changes import first_tick, last_seen_in
-from helios_desktop.core.cluster.state import ClusterState, LastSeen
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.journal.appender import JournalAppender, add_note
@@ -27,17 +24,12 @@ from helios_desktop.core.journal.files import opened
 from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.journal.paths import is_set_aside, journal_folder
 from helios_desktop.core.model.observation import (
-    ConnectionChange,
     Kind,
-    Observation,
-    Phase,
-    connection_observation,
     tick,
 )
 from helios_desktop.core.monitor.journal_lookup import apply_retention, choose_journal, list_journals, parse_key
 from helios_desktop.core.monitor.journaling import describe_run, journal_of, watch
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.projection.reducer import apply_observation
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.files import WriterLock
@@ -48,9 +40,9 @@ from helios_system.tasks import in_background
 from tests.support.command_line import run
 from tests.support.long_history import NODES, record_days, zero_page
 from tests.support.reducer_driver import ReducerDriver
-from tests.support.spec_server import EXAMPLES, message_text, spec_server
+from tests.support.spec_server import spec_server
 from tests.support.systems import CONFIG_HOME, DATA_HOME
-from tests.support.timelines import build_live_timeline, rows_of
+from tests.support.timelines import rows_of
 from tests.support.waiting import until
 
 NOW_S = 1_800_000_000
@@ -92,58 +84,6 @@ async def test_history_is_found(tmp_path: Path, addresses: str, saved_id: str, e
 def describe(path: Path, **metadata: str) -> None:
     with closing(sqlite3.connect(path)) as connection, connection:
         connection.executemany("INSERT OR REPLACE INTO meta VALUES (?, ?)", metadata.items())
-
-
-def next_morning(uptime: str = "90h", **status: object) -> list[Observation]:
-    at_ns = NOW_S * NS
-    last_seen = LastSeen(at_ns - DAY_S * NS, NODES, "node1", 5, 1_000, {"node1": at_ns - 90 * 3_600 * NS})
-    texts = message_text("status", EXAMPLES["status"] | status), message_text("uptime", {"current_uptime": uptime})
-    return [
-        first_tick(at_ns, last_seen),
-        connection_observation("a", 1, at_ns, ConnectionChange(Phase.LIVE)),
-        *(Observation("a", 1, at_ns, Kind.FRAME, text) for text in texts),
-        *(tick(at_ns + second * NS) for second in range(1, 7)),
-    ]
-
-
-@pytest.mark.parametrize(
-    ("observations", "expected"),
-    [
-        (next_morning(), []),
-        (next_morning(term=9), ["node1 became leader, term 9 (first seen)"]),
-        (next_morning(term=6, state="Follower", leader="node2"), ["node2 became leader, term 6 (first seen)"]),
-        (
-            next_morning(peers=["node2", "node4"]),
-            ["node3 was removed from the cluster (first seen)", "node4 was added to the cluster (first seen)"],
-        ),
-        (next_morning("2h"), ["node1 restarted 2 h earlier, after at least 2 d 18 h of uptime"]),
-        (
-            next_morning(term=2, commit_index=5_000, last_applied=5_000),
-            ["This may be another cluster, or a restored one: the term fell from 5 to 2."],
-        ),
-        (
-            next_morning(node_id="a1", leader="a1", peers=["a2"], term=9),
-            ["This may be another cluster: it has a1 and a2, all of them unknown."],
-        ),
-        (
-            next_morning(term=2, commit_index=9, last_applied=9),
-            [
-                (
-                    "This may be another cluster, or a restored one: "
-                    "the term fell from 5 to 2, and the commit index from 1000 to 9."
-                )
-            ],
-        ),
-    ],
-)
-def test_changes_since_the_last_run_get_rows(observations: list[Observation], expected: list[str]) -> None:
-    rows = rows_of(build_live_timeline(observations))
-    assert [row.text.replace("\xa0", " ") for row in rows if row.type != "start"] == expected
-
-
-def test_unconnected_run_preserves_last_seen() -> None:
-    last_seen = LastSeen(1, NODES, "node1", 5)
-    assert last_seen_in(apply_observation(ClusterState(), first_tick(NS, last_seen))[0]) == last_seen
 
 
 @pytest.mark.slow
@@ -193,12 +133,6 @@ async def test_commands_read_the_history_of_a_cluster_that_is_down(
         assert await run(command, {}) == 0
         assert f"reading the history of {name}" in capsys.readouterr().err
     assert (tmp_path / "night.csv").read_text("utf-8").count("reported an error") == 1
-
-
-def test_partitioned_old_leader_is_same_cluster() -> None:
-    observations = next_morning(node_id="node2", leader="node2", peers=["node1", "node3"], term=4, commit_index=900)
-    observations[4:4] = (replace(observation, observer="b") for observation in next_morning()[1:3])
-    assert "cluster_reset" not in [row.type for row in rows_of(build_live_timeline(observations))]
 
 
 @pytest.mark.slow

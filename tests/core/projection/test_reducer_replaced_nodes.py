@@ -3,7 +3,6 @@
 import pytest
 
 from helios_desktop.core.alerts.conditions import find_conditions
-from helios_desktop.core.cluster.offline_changes import first_tick, last_seen_in
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from tests.support.reducer_driver import THREE, ReducerDriver, types
@@ -32,12 +31,8 @@ def switch_off(driver: ReducerDriver, *nodes: str) -> None:
         driver.phase(gateway(node), Phase.BACKOFF, Cause.REFUSED, attempt=1)
 
 
-def restarted(last: ReducerDriver) -> ReducerDriver:
-    last_seen = last_seen_in(last.state)
-    assert last_seen is not None
-    driver = ReducerDriver()
-    driver.now_ns = last.now_ns
-    driver.see(first_tick(driver.now_ns, last_seen))
+def restarted(driver: ReducerDriver) -> ReducerDriver:
+    driver.relaunch()
     return driver
 
 
@@ -64,12 +59,12 @@ def alerts(driver: ReducerDriver) -> list[str]:
 @pytest.mark.slow
 def test_replaced_nodes_make_no_gap_and_no_warning_in_any_run() -> None:
     driver = replaced(watches_new=True)
-    for _run in range(3):
+    for launches in range(3):
         switch_off(driver, *THREE)
         report(driver, NEW, NEW)
         assert tuple(observer.node for observer in driver.state.active_observers) == NEW
         assert driver.state.gaps == ()
-        assert driver.state.blind_spans == ()
+        assert len(driver.state.blind_spans) == launches
         assert {"connection_lost", "connection_failed"}.isdisjoint(types(driver.events))
         assert alerts(driver) == []
         driver = restarted(driver)

@@ -98,7 +98,7 @@ def test_event_queued_during_a_sleep_is_marked(message_type: str, data: Any, ord
 
     event = next(event for event in gateway.events if event.type == message_type)
     assert event.after_ns == asleep_ns
-    assert summary(event).endswith("(first seen)")
+    assert summary(event).endswith("(while not monitored)")
 
 
 def test_changes_between_queued_statuses_are_marked() -> None:
@@ -123,7 +123,7 @@ def test_queued_first_election_stays_an_election() -> None:
     gateway.status("node1", "Leader", term=2)
 
     (event,) = (event for event in gateway.events if event.type == "leader_change")
-    assert describe_change(event) == ("node1 became leader,", "term 2 (first seen)")
+    assert describe_change(event) == ("node1 became leader,", "term 2 (while not monitored)")
 
 
 @pytest.mark.parametrize("late_s", [0, 8])

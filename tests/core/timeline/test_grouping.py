@@ -296,7 +296,7 @@ def test_topic_stays_off_until_its_run_ends(tmp_path: Path) -> None:
     assert (row.subject, row.duration_ns) == ("Subscription turned off: Uptime.", 3 * NS)
 
 
-@pytest.mark.parametrize("mark", ["", " (first seen)"])
+@pytest.mark.parametrize("mark", ["", " (first seen)", " (while not monitored)"])
 def test_snapshot_group_keeps_the_mark_of_its_first_row(mark: str) -> None:
     rows = [
         Row(key=node, at_ns=at_s * NS, kind=RowKind.SNAPSHOTS, type="", nodes=(node,), subject="snapshot", rest=rest)

@@ -277,7 +277,7 @@ async def test_start_page_marks_a_simulated_history(app: Application, window: Ma
         for is_simulated in (True, False):
             server.is_simulated = is_simulated
             await app.connect(ClusterConfig("a", (parse_address(server.url),), Credentials(USERNAME, PASSWORD)))
-            await until(lambda: window.view.latest.members)
+            await until(lambda: window.view.latest.health.leader)
             await app.close(app.opened[0])
 
     def origins() -> list[str]:

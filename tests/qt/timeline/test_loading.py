@@ -10,7 +10,7 @@ from PySide6.QtGui import QGuiApplication
 from PySide6.QtTest import QSignalSpy
 from PySide6.QtWidgets import QApplication, QMenu, QToolTip
 
-from helios_desktop.core.model.event import BY_THEN
+from helios_desktop.core.model.event import UNMONITORED
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.replay import open_replay
@@ -70,7 +70,7 @@ class PanelDriver:
         """Wait for the rows, and return the numbers of the errors among them."""
         await self.tasks.wait()
         texts = (line.row.text for line in self.panel.model.lines if line.row.type == "error")
-        return [int(text.removesuffix(BY_THEN).split()[-1]) for text in texts]  # a jump of the clock is a sleep
+        return [int(text.removesuffix(UNMONITORED).split()[-1]) for text in texts]  # a jump of the clock is a sleep
 
     async def is_centred(self, number: int) -> bool:
         """Wait for the rows, and return whether this error is within a line of the middle."""

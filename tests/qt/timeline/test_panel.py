@@ -189,7 +189,7 @@ async def test_arrow_keys_skip_day_headings(driver: WindowDriver) -> None:
     driver.fake.now_s += 2 * 3_600
     await driver.report_errors(["today"])
     await driver.toggle_chip(RowKind.ERRORS)
-    assert driver.texts[::2] == ["15 Nov", "14 Nov"]
+    assert driver.texts[::2] == ["Today", "14 Nov"]
 
     driver.click("today")
     user.press(driver.rows, "Down")

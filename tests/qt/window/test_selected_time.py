@@ -224,6 +224,7 @@ async def test_new_leader_has_no_latency_from_its_time_as_follower(window: MainW
     advance_cluster(minute, 1, leader="node2", term=5)
     at_ns = minute.monitor.now_ns()
     advance_cluster(minute, 10, leader="node2", term=5)
+    await wait_until_written(minute)
     await wait_for_timeline(window)
     window.panels.charts.pin_at(at_ns)
     await wait_for_selection(window)

@@ -16,7 +16,7 @@ from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.core.graphs.lanes import LaneData
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.samples import value_at
-from helios_desktop.core.model.event import BY_THEN
+from helios_desktop.core.model.event import UNMONITORED
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import tick
@@ -164,8 +164,8 @@ def _dated_after(run: Comparison, rows: list[Row]) -> Iterator[str]:
     missed = {row.text for row in awake_rows if run.since_ns < row.at_ns < run.until_ns - 3 * NS}
     missed -= {row.text for row in awake_rows if row.at_ns >= run.until_ns - 3 * NS}
     for row in rows:
-        if row.at_ns >= run.until_ns and row.text in missed and BY_THEN not in row.text:
-            yield f"row dated after, without “(first seen)”: {row.type}: {row.text}"
+        if row.at_ns >= run.until_ns and row.text in missed and UNMONITORED not in row.text:
+            yield f"row dated after, without “{UNMONITORED}”: {row.type}: {row.text}"
 
 
 def _long_minimums(run: Comparison) -> Iterator[str]:
@@ -229,7 +229,7 @@ def test_restart_found_on_waking_is_one_row_without_a_claim_about_writes() -> No
     assert row.incident is not None
     impact = impact_of(row.incident, sleeper.projection.state, UTC, 0, is_lasting=False)
 
-    assert row.text.endswith("was down. Start not observed.")
+    assert row.text.endswith(" restarted (while not monitored)")
     assert impact == ("Unknown.", "The beginning of the incident was not observed.")
 
 

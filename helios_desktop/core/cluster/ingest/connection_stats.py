@@ -90,7 +90,7 @@ def apply_parse_result(before: ObserverState, parsed: ParseResult[Any], observat
     )
 
     if is_status:
-        is_late = now_ns - (freshness.last_status_ns or 0) > after.valid_ns
+        is_late = not freshness.has_reported or now_ns - (freshness.last_status_ns or 0) > after.valid_ns
         freshness = Freshness(now_ns, steady_ns=now_ns if is_late else freshness.steady_ns, is_stale=False)
         after = replace(after, freshness=freshness, raft_disabled=None)
 

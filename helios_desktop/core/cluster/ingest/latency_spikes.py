@@ -35,6 +35,8 @@ many.
 """
 _ABSENT_NS: Final = 30 * NS
 """Time after which a spike ends if its peer or RPC type is missing from later messages."""
+_NEW_BASELINE_NS: Final = 3_600 * NS
+"""Observed time after which high latency is no longer a spike, but the new baseline. Gaps do not reset it."""
 _MAX_MS: Final = 1e12
 _KEPT_VALUES: Final = 60
 _MAX_INTERVAL_NS: Final = 60 * NS
@@ -83,7 +85,9 @@ def track_spikes(observer: ObserverState, observation: Observation) -> tuple[Obs
         level, changed_spike = _next_level(
             levels.get(key, LatencyBaseline()), measurement, observation.received_ns, node
         )
-        levels[key] = replace(level, last_ns=observation.received_ns, has_totals=measurement.has_totals)
+        levels[key] = replace(
+            level, last_ns=observation.received_ns, last_ms=measurement.value_ms, has_totals=measurement.has_totals
+        )
         if changed_spike is not None:
             events.append(_event(changed_spike, observer, observation))
     return replace(observer, latency_levels=levels), events
@@ -126,8 +130,8 @@ def _averages(observer: ObserverState) -> Iterator[_Measurement]:
             yield _Measurement(value_ms, rpc, has_totals=has_totals)
 
 
-def end_unreported_spikes(observer: ObserverState, tick: Observation) -> tuple[ObserverState, list[Event]]:
-    """End the ongoing spikes whose latency a server no longer reports.
+def end_spikes(observer: ObserverState, tick: Observation) -> tuple[ObserverState, list[Event]]:
+    """End the ongoing spikes that have become the baseline, or whose latency a server no longer reports.
 
     A spike ends if the Latency topic is off or the server's latency data is stale. It also ends if the server's
     messages have had no usable sample for the spike's peer or RPC type for too long (`_ABSENT_NS`).
@@ -143,8 +147,13 @@ def end_unreported_spikes(observer: ObserverState, tick: Observation) -> tuple[O
         is_subscribed = observer.traffic.topics[Topic.LATENCY].requested
         latency = current_latency(observer, tick.received_ns) if is_subscribed else None
         if latency is None or latency.at_ns - level.last_ns > _ABSENT_NS:
-            levels[key] = replace(level, rise=None)
+            levels[key] = replace(level, rise=None, high_ns=level.high_ns + level.last_ns - level.rise.since_ns)
             events.append(_event(replace(level.rise, until_ns=level.last_ns), observer, tick))
+        elif level.high_ns + tick.received_ns - level.rise.since_ns >= _NEW_BASELINE_NS:
+            usual_ms = (level.last_ms,) * _MIN_VALUES
+            intervals_ns = (STATUS_PERIOD_NS,) * _MIN_VALUES
+            levels[key] = replace(level, usual_ms=usual_ms, intervals_ns=intervals_ns, rise=None, high_ns=0)
+            events.append(_event(replace(level.rise, until_ns=tick.received_ns, stayed_high=True), observer, tick))
 
     if events:
         observer = replace(observer, latency_levels=levels)
@@ -167,8 +176,8 @@ def _next_level(
         intervals_ns = _intervals_until(level, now_ns)
         usual_ms = _median_over_time(level, intervals_ns) if len(level.usual_ms) >= min_values else None
         if usual_ms is None or value_ms < _threshold_ms(usual_ms):
-            values_ms = (*level.usual_ms, value_ms)
-            return replace(level, usual_ms=values_ms[-_KEPT_VALUES:], intervals_ns=intervals_ns[-_KEPT_VALUES:]), None
+            values_ms = (*level.usual_ms, value_ms)[-_KEPT_VALUES:]
+            return replace(level, usual_ms=values_ms, intervals_ns=intervals_ns[-_KEPT_VALUES:], high_ns=0), None
         rise = LatencyRise(
             node_id=node,
             rpc=measurement.rpc,
@@ -178,7 +187,7 @@ def _next_level(
             since_ns=now_ns,
         )
     elif value_ms < _threshold_ms(rise.usual_ms) / 2:  # hysteresis, to avoid flapping near the threshold
-        return replace(level, rise=None), replace(rise, until_ns=now_ns, is_end_seen=True)
+        return replace(level, rise=None, high_ns=0), replace(rise, until_ns=now_ns, is_end_seen=True)
     elif value_ms <= rise.peak_ms:
         return level, None
 

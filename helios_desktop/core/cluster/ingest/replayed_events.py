@@ -40,3 +40,9 @@ def mark_if_queued(event: Event, observation: Observation, sleep: NoDataSpan) ->
     if marked is event or event.after_ns is None:
         return marked
     return replace(marked, after_ns=min(event.after_ns, sleep.since_ns))
+
+
+def mark_if_unmonitored(event: Event, woke_ns: EpochNs) -> Event:
+    """Return one of the first events after a sleep, marked if it is a change that may have happened before waking."""
+    may_predate = event.follows_gap and (event.after_ns or 0) <= woke_ns
+    return replace(event, is_unmonitored=True) if may_predate else event

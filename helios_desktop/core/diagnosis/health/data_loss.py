@@ -9,9 +9,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.ingest.coverage import has_just_launched
 from helios_desktop.core.cluster.state import ClusterState, DataLoss, DirtyLevel, ObserverState, WriteHistory
 from helios_desktop.core.diagnosis.health.evidence import Evidence
 from helios_desktop.core.diagnosis.health.joining import is_waiting_to_join
+from helios_desktop.core.model.event import ClusterReset
 from helios_desktop.core.model.member_report import MemberReport, MemberStatus, Role, Sourced
 from helios_protocol.timestamps import NS
 
@@ -34,7 +36,7 @@ def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: O
     """
     term = after.report.latest_term or 0
     cluster_term = state.term or 0
-    if cluster_term <= term:
+    if cluster_term <= term or has_just_launched(state):  # see `is_cluster_older`
         return False
 
     # This member's term may have decreased earlier, while other members were still reporting the old term.
@@ -46,6 +48,52 @@ def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: O
     observers = (observer for observer in state.observers.values() if not is_waiting_to_join(state, observer))
     current_reports = (observer.report for observer in observers if not observer.freshness.is_stale)
     return all((report.latest_term or 0) <= term for report in current_reports)
+
+
+def is_cluster_older(state: ClusterState, before: ObserverState, report: MemberReport) -> bool:
+    """Return whether a new status after a launch shows that the whole cluster has older data than in the last run.
+
+    Args:
+        state: The cluster state without the new status.
+        before: The reporting server's entry in that state.
+        report: The server's report with the new status.
+    """
+    others = (other for other in state.active_observers if other.name != before.name)
+    reports = [report, *(other.report for other in others if other.freshness.has_reported)]
+    statuses = [known.statuses[-1] for known in reports if known.statuses]
+    lost_terms = (loss.value.old_term or 0 for loss in state.data_losses if loss.value.node == report.node)
+    old_term = max([before.report.latest_term or state.term or 0, *lost_terms])
+
+    is_majority = len(statuses) > len(state.members) // 2
+    if all(status.term is not None and status.term < old_term for status in statuses):
+        return is_majority or not _awaits_others(state, before)
+
+    highest = state.writes.highest
+    if highest is None or highest.at_ns >= state.launched_ns:
+        return False
+    if any(status.revision is None and (status.applied_index or 0) >= highest.value for status in statuses):
+        return False
+    for known in reports:
+        if known.status is not None and _lacks_writes(known.status.value, known, highest, state):
+            leader = known.status.value
+            is_persisted = leader.log_end is not None or leader.revision is not None
+            # A restart also lowers the commit index, but it ends the term.
+            return is_persisted or (leader.term == old_term and is_majority)
+    return False
+
+
+def _awaits_others(state: ClusterState, observer: ObserverState) -> bool:
+    """Return whether another server's first status may still contradict this server's."""
+    if state.now_ns - (observer.freshness.steady_ns or state.now_ns) > observer.capabilities.status_period_ns // 2:
+        return False
+    others = (other for other in state.active_observers if other.name != observer.name)
+    return any(not other.freshness.has_reported and not other.is_failing for other in others)
+
+
+def reset_of(state: ClusterState, report: MemberReport) -> ClusterReset:
+    """Compare the cluster's term and progress with the lower values in `report`."""
+    old_index = 0 if state.writes.highest is None else state.writes.highest.value
+    return ClusterReset(state.term or 0, report.latest_term or 0, old_index, report.statuses[-1].progress or 0)
 
 
 def _has_term_fallen(before: ObserverState, after: ObserverState) -> bool:
@@ -93,6 +141,9 @@ def suspect_data_loss(state: ClusterState, before: ObserverState, after: Observe
     if old is not None and is_new_suspect and _has_term_fallen(before, after):
         loss = _loss_of_term(state, before, after, old.value, status)
     elif highest is not None and _lacks_writes(status, after.report, highest, state):
+        if has_just_launched(state) and highest.at_ns < state.launched_ns:
+            # This is too little for `is_cluster_older`. Unless other nodes add to it, count writes from here.
+            return state if _awaits_others(state, after) else replace(state, writes=WriteHistory(since_ns=state.now_ns))
         loss = DataLoss(
             "", f"the {_counter(status)} fell from {highest.value} to {_stored_progress(status)}", None, highest.value
         )

@@ -159,7 +159,7 @@ def _differences(state: ClusterState, lists: _MemberLists) -> tuple[set[str], se
 
     if earlier is None and state.is_removed(lists.observer) and not lists.is_leader:
         # A removed node receives no more entries, so its first list may still include itself and other former members.
-        added = added.intersection(state.last_known_members)
+        added = added.intersection(state.members)
 
     # Another member may have applied a change a moment earlier.
     since_ns = state.now_ns - lists.observer.valid_ns

@@ -263,6 +263,7 @@ def _fault(root: _Candidate, symptoms: Iterable[_Candidate], past_losses: Iterab
         is_past=first.is_past,
         is_begin_seen=first.is_begin_seen,
         is_end_seen=last.is_end_seen,
+        is_unmonitored=all(span.is_unmonitored for span in spans),
         was_leader=first.was_leader and since_ns - first.since_ns <= NOTICED_NS,
         detail=measurement.detail,
         value=measurement.value,

@@ -58,7 +58,7 @@ def _responds(context: RuleContext, node: str) -> bool:
         reported_ns = (other.report.reported_ns for other in context.evidence.valid_observers.values())
         return connection.phase in FAILED and max(reported_ns, default=0) > (connection.since_ns or 0)
     # With these failures, the server is never contacted.
-    return connection.failure not in {Cause.UNAPPROVED, Cause.PLAIN_TEXT}
+    return connection.failure not in {Cause.UNAPPROVED, Cause.PLAIN_TEXT, Cause.SLEPT}
 
 
 _IS_RUNNING: Final = Step("Check whether {nodes} {is} running.")
