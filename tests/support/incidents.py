@@ -3,11 +3,9 @@
 from collections.abc import Sequence
 from typing import Any
 
-from msgspec.structs import replace
-
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.incidents.advice import steps
-from helios_desktop.core.diagnosis.incidents.title import title_of
+from helios_desktop.core.diagnosis.incidents.rows import with_title
 from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.diagnosis.rules.rule import Step
 from helios_desktop.core.model.incident import Fault, Incident
@@ -28,10 +26,6 @@ def incident_of(
     }
     incident = Incident(opened_ns=since_ns, faults=faults, **defaults | fields)
     return with_title(incident) if cause in RULES and "title" not in fields else incident
-
-
-def with_title(incident: Incident) -> Incident:
-    return replace(incident, title=title_of(incident))
 
 
 def steps_for(cause: str, nodes: Sequence[str], state: ClusterState, over_ns: int | None = None) -> list[Step]:

@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.diagnosis.health.commits import is_advancing
 from helios_desktop.core.diagnosis.health.evidence import Evidence
+from helios_desktop.core.diagnosis.incidents.rows import incident_row
 from helios_desktop.core.diagnosis.rules.adviser import adviser_of
 from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.diagnosis.rules.context import RuleContext
@@ -361,7 +362,7 @@ def _without_problem(context: RuleContext, tolerance: int | None) -> Summary:
         if warning:
             return Summary(Health.UNKNOWN, "Unknown", f"{leader} {warning} {context.writes.text}")
         if unresolved is not None:
-            text = f"Possibly ongoing: {unresolved.sentence}"
+            text = f"Possibly ongoing: {incident_row(unresolved, context.now_ns, is_open=True).sentence}"
             return Summary(Health.UNKNOWN, "Unknown", f"{leader} {text}")
         if not evidence.is_partial:
             if context.writes.writes is Writes.UNKNOWN:

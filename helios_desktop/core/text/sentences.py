@@ -5,6 +5,8 @@ from collections.abc import Sequence
 from typing import Final
 
 _MAX_NAMES: Final = 4
+MAX_NODES: Final = 3
+"""Number of nodes that a sentence about faults may name."""
 
 
 def capitalized(phrase: str, *names: str) -> str:
@@ -30,11 +32,12 @@ def names_text(names: Sequence[str], conjunction: str = "and") -> str:
     return f"{', '.join(names[:-1])} {conjunction} {names[-1]}"
 
 
-def members_text(names: Sequence[str]) -> str:
-    """Join names into an English list, abbreviating more than four as `node1, node2, node3 and 2 more`."""
-    return names_text(
-        names if len(names) <= _MAX_NAMES else [*names[: _MAX_NAMES - 1], f"{len(names) - _MAX_NAMES + 1} more"]
-    )
+def members_text(names: Sequence[str], limit: int = _MAX_NAMES) -> str:
+    """Join names into an English list, abbreviating more than `limit` as `node1, node2, node3 and 2 more`."""
+    if len(names) <= limit:
+        return names_text(names)
+    shown = names[: min(MAX_NODES, len(names) - 2)]
+    return names_text([*shown, f"{len(names) - len(shown)} more"])
 
 
 def plural(count: int, noun: str) -> str:

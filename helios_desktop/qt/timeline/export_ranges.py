@@ -73,7 +73,7 @@ def export_ranges(
 
     row = view.nav_state.row
     if (description := view.description) is not None:
-        opened = ExportRange("This incident", TimeWindow(*description.range_ns), description.incident.key)
+        opened = ExportRange("This incident", TimeWindow(*description.range_ns), description.about)
     elif row is not None and row.spike:
         opened = _around(view, row, "This")
     else:

@@ -134,9 +134,7 @@ def test_report_has_notes_gaps_and_messages_of_both_runs(healthy_runs: Path) -> 
     assert [note.text for note in page.all("b", class_="note")] == ["ends at start", "at start", "crosses end"]
     assert page.one("footer").text == "Source: 3 gateways, 9 messages, 1 gap"
     assert summary_paragraphs(page)["Title"] == "No data for 44 s"
-    assert summary_paragraphs(page)["Impact"] == (
-        "No outage was recorded. No data for 44 s between 08:00:06 and 08:00:50."
-    )
+    assert summary_paragraphs(page)["Impact"] == "No outage was recorded."
 
     gaps, quality = section(page, "Data quality").all("tbody")
     assert gaps.text == "everything the cluster was not being monitored 08:00:06 44 s"
@@ -173,5 +171,5 @@ def test_report_about_incident_of_earlier_run(failing_runs: Path) -> None:
     (incident,) = run_from(0, ("node2",)).state.open_incidents
     page = report(failing_runs, about=incident.key)
     assert page.all("article") == []
-    assert page.one("h1").text == "node2 was down for at least 3 s; no data for 44 s"
+    assert page.one("h1").text == "node2 was down for at least 3 s"
     assert page.one("header").classes() == set()

@@ -31,7 +31,7 @@ def test_upgrade_keeps_duration_and_outage(tmp_path: Path) -> None:
 
     assert rows_after_upgrade(path) == [recorded]
     assert recorded.duration_ns > 75 * NS
-    assert "stopped" in recorded.writes
+    assert "stopped" in recorded.sentence
 
 
 @pytest.mark.slow

@@ -2,11 +2,11 @@
 
 from typing import Any
 
+from helios_desktop.core.diagnosis.incidents.episodes import is_loss
 from helios_desktop.core.model.event import LatencyRise
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.times import TimeBounds
-from helios_desktop.core.timeline.fault_rows import _is_loss
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.timestamps import NS
 from tests.support.incidents import incident_of
@@ -26,10 +26,10 @@ def spike(since_s: int, until_s: int | None, peak_ms: float = 80) -> Row:
 def fault(cause: str, node: str, since_s: int, until_s: int | None, **fields: Any) -> Row:
     incident = incident_of(cause, [node], since_s * NS, until_s and until_s * NS, **fields)
     main = incident.main
-    is_loss = _is_loss(main, incident, (until_s or since_s + 1) * NS)
-    severity = max(main.severity, Severity.WARNING) if is_loss else main.severity
+    is_lost = is_loss(main, incident)
+    severity = max(main.severity, Severity.WARNING) if is_lost else main.severity
     return period(
-        "fault", since_s, until_s, RowKind.FAULTS, incident=incident, fault=main, severity=severity, is_loss=is_loss
+        "fault", since_s, until_s, RowKind.FAULTS, incident=incident, fault=main, severity=severity, is_loss=is_lost
     )
 
 

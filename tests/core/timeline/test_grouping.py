@@ -9,13 +9,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
+from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.text.formatting import plain_numbers
 from helios_desktop.core.timeline.fault_rows import end_label
 from helios_desktop.core.timeline.filter_syntax import filter_text, parse_filter
-from helios_desktop.core.timeline.grouping import REPEAT_NS, group_repeats, most_important, unbundled
+from helios_desktop.core.timeline.grouping import REPEAT_NS, group_repeats, most_important, unbundled, with_election
 from helios_desktop.core.timeline.row import Query, Row, RowKind
 from helios_protocol.subscription import subscribe_frame
 from helios_protocol.timestamps import NS
@@ -102,7 +103,7 @@ def test_neighbours_grouped_except_periods_and_elections() -> None:
 
     assert texts(RowKind.OTHER) == ["a (3 times until 00:02:30)"]
     assert texts(RowKind.OTHER, has_older=True) == ["a (at least 3 times until 00:02:30)"]
-    assert texts(RowKind.ERRORS, has_older=True) == ["a (3 times until 00:02:30)"]
+    assert texts(RowKind.ERRORS, has_older=True) == ["a (3 times since 00:01:40)"]
     assert texts(RowKind.OTHER, NS) == ["a", "a", "a"]
     assert texts(RowKind.ELECTIONS) == ["a", "a (+1 role change)"]
     assert group_repeats([], UTC, has_older=True) == []
@@ -131,7 +132,7 @@ def test_possible_pause_of_writes_joins_its_election(won_s: int, is_joined: bool
     won = period("won", won_s, won_s, RowKind.ELECTIONS, is_new_leader=True, rest="in term 2")
 
     def texts(pause: Row) -> set[str]:
-        rows = sorted([won, pause], key=lambda row: row.position, reverse=True)
+        rows = sorted([won, with_election(pause, [won])], key=lambda row: row.position, reverse=True)
         groups = group_repeats(rows, UTC)
         assert [row for group in groups for row in group.rows] == rows
         return {plain_numbers(group.row.text) for group in groups}
@@ -139,13 +140,22 @@ def test_possible_pause_of_writes_joins_its_election(won_s: int, is_joined: bool
     apart = {"won in term 2", "pause"}
     joined_texts = {"won in term 2. Writes may have paused for up to 4.0 s."}
     assert texts(outage(100, 100)) == (joined_texts if is_joined else apart)
-    assert texts(period("pause", 100, 101, outage=outage(100, 101).outage)) == apart
+    assert texts(period("pause", 100, 101, outage=outage(100, 101).outage, severity=Severity.WARNING)) == apart
+
+
+def test_pause_names_the_election_that_ended_it_even_if_that_is_not_listed() -> None:
+    first = period("a won", 98, 98, RowKind.ELECTIONS, is_new_leader=True)
+    second = period("b won", 102, 102, RowKind.ELECTIONS, is_new_leader=True)
+
+    pause = with_election(outage(100, 100), [first, second])
+
+    assert {group.row.text for group in group_repeats([first, pause], UTC)} == {"a won", "pause b won."}
 
 
 def test_election_names_the_longest_of_its_possible_pauses() -> None:
     won = period("won", 100, 100, RowKind.ELECTIONS, is_new_leader=True)
     short = period("pause", 101, 101, outage=Outage(TimeBounds(100 * NS, 101 * NS), 101 * NS, 101 * NS))
-    (group,) = group_repeats([won, outage(100, 100), short], UTC)
+    (group,) = group_repeats([won, with_election(outage(100, 100), [won]), with_election(short, [won])], UTC)
     assert plain_numbers(group.row.rest) == "Writes may have paused for up to 4.0 s."
 
 
@@ -274,7 +284,7 @@ def test_stop_reports_are_folded_into_the_downtime_of_their_node() -> None:
     groups = group_repeats([*reports, *downtimes], UTC, is_expandable=True)
 
     times_s = [[row.at_ns // NS - start_s for row in group.rows] for group in groups]
-    assert times_s == [[110, 105, 100], [40], [20, 12, 10], [*range(69, 49, -1), 5]]
+    assert times_s == [[110, 105, 100], [*range(69, 49, -1), 5], [40], [20, 12, 10]]
 
 
 def test_topic_turned_off_again_at_once_is_not_folded() -> None:

@@ -96,10 +96,10 @@ def test_outage_text_reflects_certainty(fields: dict[str, Any], leader: str, hea
 def test_lost_member_precedes_other_problems() -> None:
     stop = fault("stopped", "node3", NOW - 9, None)
     slow = fault("slow_replication", "node2", *AROUND)
-    health, duration, incident = health_from_rows(outage(*AROUND), slow, stop)
+    health, duration, row = health_from_rows(outage(*AROUND), slow, stop)
     assert health.headline == "node3 was down"
     assert duration == "for 1 s so far"
-    assert incident == stop.incident
+    assert row == stop
     assert health.level == Health.CRITICAL
     assert health.detail == f"{SLOW}. {LED} Writes were stopped."
     members = [(member.label, member.is_lost, member.is_stopped) for member in health.members.values()]

@@ -105,7 +105,7 @@ def test_cause_that_follows_a_partition_has_its_own_time() -> None:
     truth, (incident,), state = lab_incidents("force-new-cluster-in-partition")
     description = describe_incident(incident, state, UTC)
     assert next(mark.at_ns for mark in description.marks if mark.what.startswith("Split brain")) > truth.zero_ns
-    assert description.duration == ""
+    assert description.title.startswith("Split brain")
 
 
 def test_restart_between_two_reports_has_only_an_upper_limit() -> None:
@@ -144,7 +144,7 @@ def test_recording_ending_after_fault_has_end_and_impact() -> None:
         ("paused-leader", "n2 was probably frozen", "Stopped for 0.9 to 3.1"),
         ("quota-exceeded", "The cluster ran out of space", "Refused for 39 to"),
         ("disk-hangs-all", "n1, n2 and n3 probably had hung disks", "Stopped for 38 to"),
-        ("data-diverges", "Data differed on n1 (+1 earlier event)", ""),
+        ("data-diverges", "Data differed on n1", ""),
         ("single-killed", "n1 was down", "Stopped for 38 to"),
         ("certificates-expire", "No member had a valid certificate", "Unknown."),
     ],
@@ -251,8 +251,7 @@ def test_lane_of_a_killed_member_has_no_gap_before_its_loss() -> None:
 def test_large_reads_and_kill_share_description() -> None:
     _truth, (incident,), state = lab_incidents("killed-after-large-reads")
     description = describe_incident(incident, state, UTC)
-    assert description.title == "n2 was down (+1 earlier event)"
-    assert description.duration == ""
+    assert description.title == "n2 was down"
     assert [mark.what for mark in description.marks] == ["Large reads strained n2.", "n2 was down."]
     assert "memory" in description.graphs
     assert any("Find the client" in step.what for step in description.steps)
@@ -286,23 +285,24 @@ def test_duration_leaves_out_a_sleep(is_open: bool, duration: str) -> None:
     assert plain_numbers(describe_incident(incident, state, UTC, 60 * NS).duration) == duration
 
 
-def test_title_counts_earlier_events_and_omits_the_measurement() -> None:
+def test_title_omits_other_episodes_and_the_measurement() -> None:
     slow = incident_of("slow_replication", ["a"], 100 * NS, detail="200 ms")
     faults = (*incident_of("slow_disk", ["b"], 10 * NS, 20 * NS, severity=Severity.NOTICE).faults, *slow.faults)
     incident = with_title(replace(slow, faults=faults))
 
     title = describe_incident(incident, ClusterState(), UTC).title
 
-    assert title == "Replication was slow on a (+1 earlier event)"
+    assert title == "Replication was slow on a"
 
 
-def test_title_with_several_causes_has_no_duration() -> None:
+def test_duration_is_that_of_the_episode_in_the_title() -> None:
     stop = incident_of("stopped", ["a"], 10 * NS, 20 * NS)
     faults = (*stop.faults, *incident_of("frozen", ["b"], 30 * NS, 50 * NS).faults)
     both = with_title(replace(stop, faults=faults))
 
     assert plain_numbers(describe_incident(stop, ClusterState(), UTC).duration) == "for 10 s"
-    assert describe_incident(both, ClusterState(), UTC).duration == ""
+    description = describe_incident(both, ClusterState(), UTC)
+    assert (description.title, plain_numbers(description.duration)) == ("b was frozen", "for 20 s")
 
 
 @pytest.mark.parametrize(

@@ -14,6 +14,7 @@ from PySide6.QtWidgets import QAbstractButton, QFileDialog, QLineEdit
 
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.timeline.incident_description import worst_time_ns
 from helios_desktop.qt.navigation.navigator import UNREADABLE, Navigator
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
@@ -178,11 +179,11 @@ async def test_file_is_held_open_only_while_a_time_is_selected(fake: FakeCluster
     incident = write_example(path := tmp_path / "example.helios")
     navigator = Navigator()
     navigator.open_file(await open_replay(path, fake.monitor.config))
-    navigator.select_time(incident.worst_ns)
+    navigator.select_time(worst_time_ns(incident))
     await until(is_open)
     navigator.go_back()
     await until(lambda: not is_open())
-    navigator.select_time(incident.worst_ns)
+    navigator.select_time(worst_time_ns(incident))
     await until(is_open)
     await navigator.shut_down()
     assert not is_open()

@@ -9,6 +9,7 @@ from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.timeline.incident_description import worst_time_ns
 from helios_desktop.core.timeline.row import Query
 from helios_desktop.qt.navigation.navigator import SelectedTime
 from helios_desktop.qt.navigation.state import MIN_RANGE_S, NavigationState, clamp_range
@@ -68,9 +69,9 @@ async def test_double_click_clears_range_with_incident_open(window: MainWindow, 
     (incident,) = recorded.monitor.state.open_incidents
     charts.range.select(START_S, recorded.now_s)
     before = window.panels.timeline.query
-    window.view.navigator.open_incident(incident, incident.worst_ns)
+    window.view.navigator.open_incident(incident, worst_time_ns(incident))
     assert window.panels.timeline.query == before != Query()
-    user.double_click(charts, pixel_at_time(charts, incident.worst_ns / NS, 120))
+    user.double_click(charts, pixel_at_time(charts, worst_time_ns(incident) / NS, 120))
     assert window.panels.timeline.query == Query()
     assert window.view.is_present is True
 

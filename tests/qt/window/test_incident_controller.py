@@ -12,6 +12,7 @@ from PySide6.QtWidgets import QAbstractButton, QApplication
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.timeline.incident_description import worst_time_ns
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Heal, Partition, Stop
@@ -246,7 +247,7 @@ async def test_alert_for_ended_fault_opens_worst_moment(window: MainWindow) -> N
     press(window, "Ctrl+Shift+A")
     window.view.navigator.open_incident(incident)
     assert window.view.is_covered is False
-    assert window.view.now_ns == ended_incident.worst_ns
+    assert window.view.now_ns == worst_time_ns(ended_incident)
 
 
 @pytest.mark.slow
@@ -271,7 +272,7 @@ async def test_incident_that_the_journal_lacks_is_still_explained(window: MainWi
     show(window.view, recorded.monitor)
     await visit(window, incident)
     assert window.view.incident == incident
-    assert window.view.now_ns == incident.worst_ns
+    assert window.view.now_ns == worst_time_ns(incident)
 
 
 @pytest.mark.slow
@@ -330,7 +331,7 @@ async def test_bar_band_and_marks_have_tooltips(window: MainWindow) -> None:
 async def test_report_covers_incident_not_zoom(window: MainWindow, recorded: FakeCluster) -> None:
     show(window.view, recorded.monitor)
     (incident,) = recorded.monitor.state.open_incidents
-    window.view.navigator.open_incident(incident, incident.worst_ns)
+    window.view.navigator.open_incident(incident, worst_time_ns(incident))
     assert window.panels.charts.range.selected is not None
     choose_action(window.commands["recording.report"])
     dialog = await wait_for_child(window, ExportDialog)
@@ -348,7 +349,7 @@ async def test_incident_replaces_the_open_node_and_the_selected_event(
     card = window.panels.nodes.cards["node2"]
     await click_event(window, loss_event)
     click(card)
-    window.view.navigator.open_incident(incident, incident.worst_ns)
+    window.view.navigator.open_incident(incident, worst_time_ns(incident))
     assert window.panels.why.isVisible() is True
     assert card.isChecked() is False
     assert window.view.nav_state.row is None

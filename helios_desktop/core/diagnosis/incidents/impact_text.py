@@ -85,7 +85,7 @@ def _overall_impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> 
         where = f" on {outage.observed_text}" if outage.certainty is Certainty.LOCAL else ""
         phases.append((outage.began_ns.latest, f"{verb}{outage.for_text}{where}"))
     elif incident.saw_outage:
-        return Statement("Stopped for part of the time.", "That outage belongs to another incident.")
+        return Statement("Stopped for part of the time.", "That outage has another cause.")
 
     if phases:
         what = as_sentence(", then ".join(text for _at_ns, text in sorted(phases)))

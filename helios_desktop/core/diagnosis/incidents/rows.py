@@ -1,19 +1,19 @@
 """View model for incident lists, shared by all front ends."""
 
 from collections.abc import Iterable
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.diagnosis.incidents.title import episodes_of, title_of
+from helios_desktop.core.diagnosis.incidents.episodes import Episode, Item, episodes, main_episode, repeats
 from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.diagnosis.rules.rule import Scope
 from helios_desktop.core.model.event import Event, sanitize_line
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Fault, Incident
-from helios_desktop.core.text.formatting import length_text, minimum_text
+from helios_desktop.core.model.incident import Fault, Incident, Outage, Title
+from helios_desktop.core.text.formatting import count_text, length_text, minimum_text
 from helios_desktop.core.text.sentences import as_sentence
 from helios_protocol.timestamps import DurationNs, EpochNs
 
@@ -21,21 +21,19 @@ END_UNKNOWN: Final = "end unknown"
 
 
 class IncidentRow(Struct, frozen=True, kw_only=True):
-    """Display data for one incident in a list.
+    """Display data for one incident in a list. Its time, duration and state are those of the episode it names first.
 
     Attributes:
         incident: The incident. If monitoring stopped while it was recovering, it is marked as closed.
         severity: The incident's severity.
-        at_ns: The incident's start time.
+        at_ns: The episode's start time.
         last_ns: The current time if `is_open`, otherwise the time at which the incident was last observed.
         is_open: Whether a monitor still tracks the incident.
         duration_ns: The time from the incident's start to its last known activity.
         shortest_ns: `duration_ns`, or the minimum duration if part of the incident was not observed.
         duration: The formatted duration: `20 s`, `> 20 s` for a lower bound, `≈ 20 s` while recovering, or "".
         state: `ongoing`, `recovering` or `end unknown`, or "" if the incident is over.
-        what: The incident's title as a sentence, with a suffix such as `; n2 took over` after a failover.
-        writes: The impact on writes, such as `Writes were slow.`, or "".
-        sentence: `what` combined with the longest outage, for layouts with a single text field.
+        sentence: What is ongoing, the worst episode and the longest outage, followed by a count of the rest.
         summary: `sentence` with fault durations, in the style of an event summary.
     """
 
@@ -48,13 +46,14 @@ class IncidentRow(Struct, frozen=True, kw_only=True):
     shortest_ns: DurationNs
     duration: str
     state: str
-    what: str
-    writes: str
     sentence: str
     summary: str
+    what: str = ""
+    writes: str = ""
+    """Unused, like `what`. A standby recorder of 0.12.0 expects both keys."""
 
 
-def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False) -> IncidentRow:
+def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False, writes: str = "") -> IncidentRow:
     """Build the list row for an incident.
 
     Args:
@@ -62,7 +61,89 @@ def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False)
         last_ns: The current time if `is_open`; otherwise when the incident was last observed.
         is_open: Whether a monitor still tracks the incident. If not, an unfinished incident is measured up to `last_ns`
             and labelled `end unknown`.
+        writes: A sentence about the current state of writes, to say instead of an ongoing outage's effect.
     """
+    line = _line(incident, last_ns, is_open=is_open, writes=writes)
+    return replace(
+        _row(incident, last_ns, is_open=is_open),
+        at_ns=line.first.at_ns,
+        duration=line.first.duration,
+        state=line.first.state,
+        sentence=as_sentence(line.text, *incident.names),
+        summary=sanitize_line(line.timed_text),
+    )
+
+
+class _Line(NamedTuple):
+    first: IncidentRow
+    text: str
+    timed_text: str
+
+
+def _line(incident: Incident, last_ns: EpochNs, *, is_open: bool, writes: str = "") -> _Line:
+    named, other_count = named_episodes(incident)
+    shown = [episode.incident if is_open else episode.incident.cut_off(last_ns) for episode in named]
+    first, *others = shown
+
+    def text_of(episode: Incident, *, is_timed: bool = True) -> str:
+        return episode.episode_text(is_timed=is_timed, is_outage_said=bool(writes))
+
+    present = "".join(f". Also, {text_of(other)}" for other in others if other.over_ns is None)
+    past = "".join(
+        f". {'Later' if other.since_ns > first.since_ns else 'Earlier'}, {text_of(other)}"
+        for other in others
+        if other.over_ns is not None
+    )
+    count = f" (+{count_text(other_count, 'more event')})" if other_count else ""
+    now = f". {writes.removesuffix('.')}" if writes else ""
+    rest = present + now + past + count if past else present + count + now
+    return _Line(
+        first=_row(named[0].incident, last_ns, is_open=is_open),
+        text=text_of(first, is_timed=False) + rest,
+        timed_text=text_of(first) + rest,
+    )
+
+
+def named_episodes(incident: Incident) -> tuple[list[Episode], int]:
+    """Return the episodes that an incident's line names, and the number of its other faults and outages."""
+    ranking = episodes(incident)
+    named = [episode for episode in ranking if episode.is_ongoing]
+    if ranking[0] not in named:
+        named.append(ranking[0])
+    if not any(episode.incident.cause for episode in named):  # an outage without a known cause
+        named += [episode for episode in ranking if episode.incident.nodes][:1]
+
+    # A possible pause is worth a sentence of its own only if the line would otherwise say nothing about writes.
+    longest = max(incident.outages, key=lambda outage: (outage.has_minimum, outage.weight), default=None)
+    if longest is not None and (longest.has_minimum or not any(episode.incident.outages for episode in named)):
+        named += [episode for episode in ranking if longest in episode.incident.outages and episode not in named]
+
+    said = frozenset[Item]().union(*(episode.items for episode in named))
+    unsaid = frozenset[Item]().union(*(episode.items for episode in ranking)) - said
+    faults = [item for item in unsaid if isinstance(item, Fault)]
+    outages = [item for item in unsaid if isinstance(item, Outage)]
+    # As in the timeline, an outage and "no leader" are one row, and a possible pause is part of its election.
+    count = sum(not any(repeats(fault, outage) for outage in incident.outages) for fault in faults)
+    count += sum(outage.has_minimum or any(repeats(fault, outage) for fault in faults) for outage in outages)
+    return named, count
+
+
+def episode_rows(row: IncidentRow) -> list[IncidentRow]:
+    """Return a row for each of an incident's episodes, oldest first, for lists that have room for all of them."""
+    rows = (_row(episode.incident, row.last_ns, is_open=row.is_open) for episode in episodes(row.incident))
+    return sorted(rows, key=lambda episode: episode.at_ns)
+
+
+def with_title(incident: Incident) -> Incident:
+    """Return the incident with the title to store: that of its main episode, and its line."""
+    _first, line, timed_line = _line(incident, incident.active_ns, is_open=True)
+    episode = main_episode(incident).incident
+    title = episode.title if episode.cause else Title(line, line, timed_line)
+    return replace(incident, title=replace(title, line=line, timed_line=timed_line))
+
+
+def _row(incident: Incident, last_ns: EpochNs, *, is_open: bool) -> IncidentRow:
+    """Measure an incident or an episode. The texts are right only for an episode."""
     is_open = is_open and not incident.is_closed
     is_over = incident.over_ns is not None
     if is_open:
@@ -88,8 +169,6 @@ def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False)
         minimum = minimum_text(shortest_ns)
         duration = minimum and f"> {minimum}"
 
-    title = as_shown.title.present if as_shown.over_ns is None else as_shown.title.past
-    what, outage = as_shown.clauses(title)
     return IncidentRow(
         incident=as_shown if is_over else incident,
         severity=incident.severity,
@@ -100,59 +179,9 @@ def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False)
         shortest_ns=shortest_ns,
         duration=duration if has_duration else "",
         state=state,
-        what=as_sentence(what, *incident.names),
-        writes=as_sentence(outage, *incident.names) if outage else _other_effect(as_shown),
-        sentence=as_shown.sentence,
-        summary=sanitize_line(as_shown.summary("")),
+        sentence=as_sentence(as_shown.episode_text(), *incident.names),
+        summary=sanitize_line(as_shown.episode_text(is_timed=True)),
     )
-
-
-def episode_rows(row: IncidentRow) -> list[IncidentRow]:
-    """Split an incident's row into one row per episode. Episodes are separated by brief recoveries (`episodes_of`).
-
-    Used by flat lists, in which a row cannot be expanded to show its episodes.
-
-    Returns:
-        The rows, oldest first. The result is `[row]` if there is only one episode or a fault's rule is unknown.
-    """
-    incident = row.incident
-    if any(fault.cause not in RULES for fault in incident.faults):
-        return [row]
-    episodes = episodes_of(incident.faults)
-    if len(episodes) == 1:
-        return [row]
-
-    def nearest_episode(since_ns: int, until_ns: int) -> list[Fault]:
-        def overlap_ns(fault: Fault) -> int:
-            return min(until_ns, fault.until_ns or until_ns) - max(since_ns, fault.since_ns)
-
-        return max(episodes, key=lambda episode: max(map(overlap_ns, episode)))
-
-    spans = [(nearest_episode(span.since_ns, span.until_ns), span) for span in incident.spans]
-    outages = [(nearest_episode(outage.began_ns.latest, outage.lasted_until_ns), outage) for outage in incident.outages]
-
-    rows = []
-    for episode in episodes:
-        own_spans = tuple(span for owner, span in spans if owner is episode)
-        own_outages = tuple(outage for owner, outage in outages if owner is episode)
-        piece = replace(incident, faults=tuple(episode), spans=own_spans, outages=own_outages)
-        piece = replace(piece, title=title_of(piece))
-        if episode is not episodes[-1]:
-            piece = replace(piece, is_closed=True, new_leader=None)
-        rows.append(incident_row(piece, row.last_ns, is_open=row.is_open))
-    return rows
-
-
-def _other_effect(incident: Incident) -> str:
-    """Describe an incident's impact on writes when its row has no completed outage to show.
-
-    Returns:
-        A sentence about the ongoing outage, a general statement such as "Writes were slow.", or "" if there is nothing
-        to report.
-    """
-    if incident.outage is not None and incident.over_ns is None:
-        return incident.outage.sentence if incident.outage.ended_ns is None else ""
-    return incident.writes_text if can_affect_writes(incident) else ""
 
 
 def can_affect_writes(incident: Incident) -> bool:

@@ -19,7 +19,7 @@ from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.model.health import Finding, Health, Reachability
 from helios_desktop.core.model.incident import MONITORED_NODES, Clue
 from helios_desktop.core.model.member_report import MemberReport
-from helios_desktop.core.text.sentences import capitalized, members_text
+from helios_desktop.core.text.sentences import MAX_NODES, capitalized, members_text
 from helios_protocol.sorting import sorted_names
 
 HEALTH: Final = "health"
@@ -429,8 +429,8 @@ def template_values(nodes: Sequence[str], detail: str, *, is_probable: bool) -> 
     """
     is_singular = len(nodes) < 2
     return {
-        "nodes": members_text(nodes) or "the cluster",
-        "watched": members_text(nodes) or MONITORED_NODES,
+        "nodes": members_text(nodes, MAX_NODES) or "the cluster",
+        "watched": members_text(nodes, MAX_NODES) or MONITORED_NODES,
         "watched_have": "has" if len(nodes) == 1 else "have",
         "detail": detail,
         "probably": "probably " if is_probable else "",
@@ -443,5 +443,5 @@ def template_values(nodes: Sequence[str], detail: str, *, is_probable: bool) -> 
         "its": "its" if is_singular else "their",
         "s": "s" if is_singular else "",
         "pl": "" if is_singular else "s",
-        "where": f"on {members_text(nodes)}" if nodes else "within the cluster",
+        "where": f"on {members_text(nodes, MAX_NODES)}" if nodes else "within the cluster",
     }

@@ -35,7 +35,7 @@ def test_continuous_uptimes_retract_idle_outage(silent: tuple[str, ...]) -> None
     assert cluster.state.outages == ()
     assert row.incident.record()["outages"] == []
     assert row.severity == Severity.WARNING
-    assert row.writes == ""
+    assert row.incident.writes_text == ""
     assert len(row.incident.withdrawn_outages) == 1
     assert [inner.type for inner in rows_of_incident(row)] == ["fault", "fault"]
     *_earlier, alarm, closing = replay_with_history(cluster.observations, 0)[1].notifications

@@ -42,7 +42,9 @@ def test_incident_names_the_new_leader_after_its_second_fault() -> None:
     cluster.run(12)
     (incident,) = cluster.incidents
     assert incident.new_leader == "b"
-    assert incident.text() == "a is probably frozen (+1 earlier event)"
+    assert (
+        incident.text() == "a is probably frozen; b took over; writes may have paused for up to 2.1 s (+1 more event)"
+    )
     assert (incident.faults[0].node, incident.faults[0].cause) == ("c", "partitioned")  # c was not restarted
 
 

@@ -109,7 +109,7 @@ def test_every_loss_alerts_and_resolves(steps: list[tuple[int, dict[str, str]]])
     )
     for incident in cluster.incidents.values():
         episodes = [row.incident for row in episode_rows(incident_row(incident, cluster.state.now_ns))]
-        assert sum((episode.faults for episode in episodes), ()) == incident.faults
+        assert {fault for episode in episodes for fault in episode.faults} == set(incident.faults)
         assert max(episode.severity for episode in episodes) is incident.severity
 
 
@@ -123,7 +123,7 @@ def test_death_of_a_member_with_a_slow_disk_is_announced() -> None:
     (slow,) = cluster.hold(15, "slow_disk b")
     (dead,) = cluster.hold(4, "unreachable b")
     assert dead.number == slow.number
-    assert dead.text == "b is unreachable (+1 earlier event)."
+    assert dead.text == "b is unreachable (+1 more event)."
     assert cluster.hold(20, "stopped b") == []  # only the cause has become clearer
 
 

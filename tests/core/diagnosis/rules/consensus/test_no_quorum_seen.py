@@ -20,7 +20,7 @@ def test_incident_names_the_same_node_as_the_headline(captures: Path) -> None:
 
     assert state.health.headline == "node-2 has no leader"
     assert describe_incident(incident, state, UTC).title == "node-2 has no leader"
-    assert record.what == incident.sentence == "node-2 has no leader."
+    assert record.sentence == incident.sentence == "node-2 has no leader."
     assert next(rows_of_incident(record)).subject == "node-2 has no leader."
     assert list(fault_phrases(incident.faults)) == ["node-2 had no leader"]
     assert incident.nodes == ()  # the node is not blamed

@@ -1,0 +1,372 @@
+"""Divide an incident into episodes, so that each sentence about it agrees with the timeline's rows.
+
+An incident can hold unrelated faults, so no sentence describes a whole one. An episode is one row, its *lead*, with its
+causes or its effect on writes, and its repeats. It has the form of an incident, and shares the wording of one.
+"""
+
+import math
+from collections.abc import Collection, Sequence
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from helios_desktop.core.diagnosis.incidents.faults import JOIN_NS, is_pattern, with_observed_faults
+from helios_desktop.core.diagnosis.incidents.title import TOGETHER_NS, parts_of, title_of
+from helios_desktop.core.diagnosis.rules.catalog import RULES
+from helios_desktop.core.diagnosis.rules.consensus import leader_change
+from helios_desktop.core.diagnosis.rules.rule import Scope
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import (
+    ELECTED_CLUE,
+    NOTICEABLE_S,
+    Fault,
+    FindingSpan,
+    Incident,
+    Outage,
+    Title,
+    leading_outage,
+)
+from helios_protocol.sorting import sorted_names
+
+Item = Fault | Outage
+"""What one timeline row of an incident shows."""
+
+
+class Episode(NamedTuple):
+    """The part of an incident that one sentence describes.
+
+    Attributes:
+        lead: The fault or outage that the sentence is about.
+        incident: The incident, narrowed to this episode.
+        items: The faults and outages that the sentence stands for.
+    """
+
+    lead: Item
+    incident: Incident
+    items: frozenset[Item]
+
+    @property
+    def is_ongoing(self) -> bool:
+        """Whether any of its faults or outages is known to go on."""
+        return self.incident.over_ns is None and any(map(_is_lasting, self.items))
+
+    @property
+    def outage(self) -> Outage | None:
+        """The outage that matters more than the faults, if any: the lead, or the worst of several brief ones."""
+        if isinstance(self.lead, Outage):
+            return self.lead
+        return None if self.lead.data_risk else leading_outage(self.incident.outages)
+
+
+class Rank(NamedTuple):
+    """Sort key for faults and outages, worst last."""
+
+    data_risk: int = 0
+    outage: tuple[bool, bool, int] = (False, False, 0)
+    severity: Severity = Severity.NOTICE
+    is_dead: bool = False
+    is_fault: bool = False
+    length_ns: int = 0
+
+
+def rank(item: Item, incident: Incident) -> Rank:
+    """Rank by danger to data, then an outage of 3 s or more, severity, a dead node, and length.
+
+    A briefer outage counts as a notice, so that it does not displace the fault that caused it.
+    """
+    if isinstance(item, Outage):
+        is_leading = leading_outage([item]) is not None
+        return Rank(outage=item.weight) if is_leading else Rank(length_ns=item.shortest_ns)
+
+    if any(repeats(item, outage) for outage in incident.outages):
+        return Rank(length_ns=-1)
+
+    is_lost = is_loss(item, incident)
+    return Rank(
+        data_risk=item.data_risk,
+        severity=max(item.severity, Severity.WARNING if is_lost else Severity.NOTICE),
+        is_dead=is_lost or is_pattern(item),
+        is_fault=True,
+        length_ns=(item.until_ns or incident.active_ns) - item.since_ns,
+    )
+
+
+def episodes(incident: Incident) -> list[Episode]:
+    """Return an incident's episodes, worst first. Each of its faults and outages is in at least one.
+
+    If this version does not know all of its rules, the incident is one episode with its stored title.
+    """
+    if not _has_known_rules(incident):
+        return [Episode(incident.main, incident, frozenset((*incident.faults, *incident.outages)))]
+
+    story = _Story(incident)
+    rest = sorted(story.items, key=lambda item: rank(item, incident), reverse=True)
+    found = []
+    while rest:
+        episode = story.episode(rest[0], frozenset(rest))
+        found.append(episode)
+        rest = [item for item in rest[1:] if item not in episode.items]
+    return found
+
+
+def main_episode(incident: Incident) -> Episode:
+    """Return the worst episode that is ongoing, or else the worst."""
+    return max(episodes(incident), key=lambda episode: episode.is_ongoing)
+
+
+def episode_about(incident: Incident, item: Item | None) -> Episode:
+    """Return the episode of one fault or outage, without its repeats, or else `main_episode`.
+
+    `item` may come from an earlier version of the incident.
+    """
+    if item is not None and _has_known_rules(incident):
+        story = _Story(incident)
+        for lead in story.items:
+            if identity(lead) == identity(item):
+                return story.episode(lead, None)
+    return main_episode(incident)
+
+
+def identity(item: Item) -> tuple[object, ...]:
+    """Return a key that stays the same when a fault or outage ends, or is cut off."""
+    return (item.began_ns,) if isinstance(item, Outage) else (item.cause, item.node, item.since_ns)
+
+
+def _has_known_rules(incident: Incident) -> bool:
+    return all(fault.cause in RULES for fault in incident.faults)
+
+
+class _Story:
+    """An incident's faults and outages, with the causes of each outage."""
+
+    def __init__(self, incident: Incident) -> None:
+        self._incident = incident
+        observed = with_observed_faults(incident)
+        if observed is not incident and incident.until_ns is not None:
+            observed = observed.cut_off(incident.until_ns)
+        self.faults = observed.faults
+        self.items: list[Item] = [*self.faults, *incident.outages]
+        self._causes = {outage: causes_of(outage, self.faults) for outage in incident.outages}
+
+    def episode(self, lead: Item, free: Collection[Item] | None) -> Episode:
+        """Return the episode of `lead`, with its repeats among `free`. Pass None for the lead's own row alone."""
+        episode = self._of_outage(lead, free or ()) if isinstance(lead, Outage) else self._of_fault(lead, free)
+        if free is None and not _is_lasting(lead):
+            return episode._replace(incident=_ended(episode.incident, lead))
+        return episode
+
+    def _of_outage(self, lead: Outage, free: Collection[Item]) -> Episode:
+        def kind(outage: Outage) -> object:
+            causes = {(fault.cause, fault.node) for fault in self._causes[outage]}
+            return outage.ended_ns is None, outage.has_minimum, causes
+
+        outages = [lead]
+        if self._causes[lead]:
+            outages = [
+                other for other in self._causes if other == lead or (other in free and kind(other) == kind(lead))
+            ]
+        causes = [fault for fault in self.faults if any(fault in self._causes[outage] for outage in outages)]
+        ongoing = [fault for fault in causes if fault.until_ns is None]
+        if lead.ended_ns is None:
+            causes = ongoing or causes
+        narrowed = self._narrowed(lead, causes, outages)
+
+        # Once the outage is over, a cause that goes on has an episode of its own, unless it can share this one.
+        goes_on = ongoing == causes and all(outage.ended_ns for outage in self._causes)
+        if lead.ended_ns is not None and not goes_on:
+            causes = [fault for fault in causes if fault not in ongoing]
+            narrowed = _ended(narrowed, lead)
+        return Episode(lead, narrowed, frozenset((*outages, *causes, *self._echoes(outages))))
+
+    def _of_fault(self, lead: Fault, free: Collection[Item] | None) -> Episode:
+        faults = self._alike(lead, free)
+        current = [fault for fault in faults if fault.until_ns is None] or faults
+        restarts = [fault for fault in self.faults if any(_is_part_of(fault, pattern) for pattern in faults)]
+        outages = [outage for outage in self._causes if free is None or outage in free]
+        outages = [outage for outage in outages if any(self._explains(fault, outage) for fault in current + restarts)]
+
+        # A sentence gives the ongoing outage, or the longest with a count. Other warnings need their own episode.
+        ongoing = [outage for outage in outages if outage.ended_ns is None]
+        said = ongoing or [outage for outage in outages if outage.has_minimum] or outages
+        pauses = [outage for outage in outages if not (outage.has_minimum or self._echoes([outage]))]
+        items = frozenset((*faults, *restarts, *said, *pauses, *self._echoes(said)))
+        return Episode(lead, self._narrowed(lead, faults, said), items)
+
+    def _alike(self, lead: Fault, free: Collection[Item] | None) -> list[Fault]:
+        """Return the faults that one phrase names along with `lead`."""
+        if lead.cause == leader_change.RULE.name:
+            return [lead]  # each move has its own leaders and time
+
+        alike = [fault for fault in self.faults if (fault.cause, bool(fault.node)) == (lead.cause, bool(lead.node))]
+        if free is None:
+            return [fault for fault in alike if fault.until_ns is None] if lead.until_ns is None else [lead]
+
+        # Whatever goes on is named together, but not with the faults of other nodes that are over.
+        alike = [fault for fault in alike if fault in free]
+        ongoing_nodes = {fault.node for fault in alike if fault.until_ns is None}
+        if lead.node in ongoing_nodes:
+            return [fault for fault in alike if fault.node in ongoing_nodes]
+        parts = parts_of([fault for fault in alike if fault.node not in ongoing_nodes])
+        return list(next(part for part in parts if lead in part))
+
+    def _echoes(self, outages: Sequence[Outage]) -> list[Fault]:
+        return [fault for fault in self.faults if any(repeats(fault, outage) for outage in outages)]
+
+    def _explains(self, fault: Fault, outage: Outage) -> bool:
+        causes = self._causes[outage]
+        if causes and fault.node:
+            return fault in causes
+        # A gateway can report the effect before the monitor has noticed the fault.
+        return is_during(fault if causes else replace(fault, since_ns=fault.since_ns - JOIN_NS), outage)
+
+    def _narrowed(self, lead: Item, faults: Sequence[Fault], outages: Sequence[Outage]) -> Incident:
+        whole = self._incident
+        narrowed = replace(whole, faults=tuple(faults or (_stand_in(outages),)), outages=tuple(outages))
+        title = title_of(narrowed) if faults else Title()
+        narrowed = replace(narrowed, title=title, new_leader=_successor(narrowed))
+        if (narrowed.faults, narrowed.outages) == (whole.faults, whole.outages):
+            return narrowed
+
+        since_ns = narrowed.earliest_ns
+        until_ns = max([*map(_end_ns, narrowed.faults), *map(_end_ns, outages)])
+        nodes = {"", *narrowed.nodes}
+
+        def is_own(span: FindingSpan) -> bool:
+            is_over_too = until_ns == math.inf or whole.is_closed or not span.is_lasting
+            return span.node in nodes and is_over_too and span.since_ns <= until_ns and since_ns <= span.until_ns
+
+        others = [outage for outage in whole.outages if outage not in outages]
+        saw_other_outage = any(is_during(fault, outage) for fault in faults for outage in others)
+        had_slow_writes = any(not missed_slow_writes(fault, whole) for fault in narrowed.faults)
+        lacked_quorum = isinstance(lead, Outage) and missing_voters(lead, whole, narrowed.nodes)
+        return replace(
+            narrowed,
+            spans=tuple(filter(is_own, whole.spans)),
+            clues=tuple(
+                clue for clue in whole.clues if clue.kind != ELECTED_CLUE or since_ns <= clue.at_ns <= until_ns
+            ),
+            withdrawn_outages=tuple(
+                outage for outage in whole.withdrawn_outages if any(is_during(fault, outage) for fault in faults)
+            ),
+            votes=whole.votes if lacked_quorum or narrowed.nodes == whole.nodes else None,
+            saw_outage=saw_other_outage or (whole.saw_outage and not whole.outages),
+            slow_s=whole.slow_s if had_slow_writes else 0,
+        )
+
+
+def _stand_in(outages: Sequence[Outage]) -> Fault:
+    """Return the fault of an episode whose outages have no known cause. An incident needs one for its times."""
+    first, last = outages[0], outages[-1]
+    return Fault(cause="", since_ns=first.began_ns.latest, until_ns=last.ended_ns, severity=Severity.NOTICE)
+
+
+def _ended(episode: Incident, lead: Item) -> Incident:
+    """Return an episode as over with its lead, although the rest may go on. Its title gives that rest no duration."""
+    if episode.over_ns is not None:
+        return episode
+    at_ns = lead.ended_ns or lead.lasted_until_ns if isinstance(lead, Outage) else lead.until_ns
+    faults = (fault if fault.until_ns else replace(fault, until_ns=at_ns) for fault in episode.faults)
+    outages = (
+        outage if outage.ended_ns else replace(outage, ended_ns=outage.lasted_until_ns, is_end_missed=True)
+        for outage in episode.outages
+    )
+    return replace(episode, faults=tuple(faults), outages=tuple(outages), is_closed=True)
+
+
+def _is_lasting(item: Item) -> bool:
+    return item.is_lasting if isinstance(item, Outage) else item.until_ns is None
+
+
+def _end_ns(item: Item) -> float:
+    return (item.ended_ns if isinstance(item, Outage) else item.until_ns) or math.inf
+
+
+def _is_part_of(fault: Fault, pattern: Fault) -> bool:
+    """Return whether a fault is one of those that make up a pattern, such as a restart in a crash loop."""
+    is_within = pattern.since_ns - JOIN_NS <= fault.since_ns <= _end_ns(pattern)
+    return (
+        is_pattern(pattern) and not is_pattern(fault) and bool(fault.node) and fault.node == pattern.node and is_within
+    )
+
+
+def _successor(episode: Incident) -> str | None:
+    """Return the first node that was elected during a fault of the leader, unless it has a fault here too."""
+    for fault in (fault for fault in episode.faults if fault.was_leader):
+        for clue in episode.clues:
+            if clue.kind == ELECTED_CLUE and fault.since_ns <= clue.at_ns <= _end_ns(fault) + TOGETHER_NS:
+                return None if episode.is_planned or clue.node in episode.nodes else clue.node
+    return None
+
+
+# --- How a fault and an outage relate. The timeline's rows use the same answers ---------------------------------------
+
+
+def causes_of(outage: Outage, faults: Sequence[Fault]) -> list[Fault]:
+    """Return the faults to name as an outage's cause: those of nodes, or else what was seen of the whole cluster."""
+    concurrent_faults = [fault for fault in faults if is_during(fault, outage) and _can_explain(fault)]
+    causes = [fault for fault in concurrent_faults if not is_effect(fault)]
+    if all(fault.is_begin_seen and fault.since_ns > outage.began_ns.latest + JOIN_NS for fault in causes):
+        return list(filter(is_effect, concurrent_faults))  # faults that started later cannot be the cause
+    # The earliest possible start can be long before, so prefer the faults that were still there at the latest.
+    return [fault for fault in causes if _end_ns(fault) >= outage.began_ns.latest - JOIN_NS] or causes
+
+
+def is_during(fault: Fault, outage: Outage) -> bool:
+    """Return whether a fault overlapped an outage, or ended just before it."""
+    if outage.is_lasting:
+        until_ns = math.inf
+    elif outage.ended_ns is None or outage.is_end_missed:
+        until_ns = outage.lasted_until_ns + JOIN_NS  # nothing shows that it went on
+    else:
+        until_ns = outage.ended_ns
+    return fault.since_ns <= until_ns and outage.began_ns.earliest - JOIN_NS <= _end_ns(fault)
+
+
+def repeats(fault: Fault, outage: Outage) -> bool:
+    """Return whether a fault, such as "node2 had no leader", says no more than the outage's row."""
+    is_symptom = is_effect(fault) and _can_explain(fault) and not RULES[fault.cause].has_duration
+    return is_symptom and is_during(fault, outage)
+
+
+def is_effect(fault: Fault) -> bool:
+    """Return whether a fault is a consequence for the whole cluster, such as a missing leader."""
+    return fault.cause in RULES and RULES[fault.cause].scope is Scope.EFFECT
+
+
+def _can_explain(fault: Fault) -> bool:
+    # A notice about a one-off event stays open for a while, and so may overlap an outage, but it is harmless.
+    if fault.cause not in RULES or is_pattern(fault):
+        return False
+    return fault.severity >= Severity.WARNING or RULES[fault.cause].has_end
+
+
+def is_loss(fault: Fault, incident: Incident) -> bool:
+    """Return whether a fault took its node out of the cluster."""
+    if not fault.node or (fault.cause in RULES and RULES[fault.cause].scope is not Scope.CAUSE):
+        return False
+    if fault.cause in {"stopped", "frozen"}:
+        return True  # these causes can also be confirmed retrospectively
+
+    spans = (span for span in incident.spans if span.node == fault.node and span.cause == fault.cause)
+    return any(span.is_lost and span.since_ns <= _end_ns(fault) and fault.since_ns <= span.until_ns for span in spans)
+
+
+def missed_slow_writes(fault: Fault, incident: Incident) -> bool:
+    """Return whether the incident's slow writes are not known to have overlapped this one of its faults."""
+    if incident.slow_s < NOTICEABLE_S or len(incident.faults) == 1:
+        return False
+    return not any(
+        start_ns <= _end_ns(fault) and fault.since_ns <= end_ns for start_ns, end_ns in incident.slow_periods
+    )
+
+
+def missing_voters(outage: Outage, incident: Incident, nodes: Sequence[str]) -> Sequence[str]:
+    """Return the members among `nodes` whose loss left the cluster without a quorum.
+
+    The result is empty if the outage was harmless, the vote counts are unknown, or a quorum remained.
+    """
+    votes = incident.votes
+    if not outage.is_harmful or votes is None:
+        return ()
+    lost_nodes = sorted_names({span.node for span in incident.spans if span.is_lost} & {*nodes})
+    return lost_nodes if max(votes.left, votes.voters - len(lost_nodes)) < votes.quorum else ()
