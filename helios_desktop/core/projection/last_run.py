@@ -71,9 +71,9 @@ def recall_node(state: ClusterState, observer: ObserverState, report: MemberRepo
 def find_new_cluster(
     state: ClusterState, before: ObserverState, parsed: ParseResult[Any], observation: Observation
 ) -> Event | None:
-    """Return a warning if one of the first reports after a launch shows that this is not the last run's cluster."""
+    """Return a warning if a report after a launch shows that this is not the last run's cluster."""
     report = parsed.report
-    if report is before.report or not (state.members and has_just_launched(state)):
+    if report is before.report or not state.members or state.unconfirmed_term is None:
         return None
     if parsed.frame is not None and parsed.frame.simulated and not before.is_simulated:
         return None  # a simulator in a real cluster's place says nothing about that cluster

@@ -34,7 +34,7 @@ def returning(gateways: str = "abc", away_s: float = DAY_S) -> ReducerDriver:
     """Return a new run. In the last run, node1 was the leader in term 5, and had committed 1,000 entries."""
     driver = ReducerDriver(*gateways)
     report(driver, gateways)
-    driver.frame("a", "uptime", {"current_uptime": "90h"})
+    driver.frame(gateways[0], "uptime", {"current_uptime": "90h"})
     report(driver, gateways)
     driver.relaunch(*gateways, away_s=away_s)
     return driver
@@ -140,14 +140,37 @@ def test_majority_with_less_data_in_the_same_term_is_one_warning(order: str) -> 
     assert "the commit index fell from 1000 to 10" in row.text
 
 
-def test_lower_commit_index_of_one_node_is_no_warning() -> None:
-    assert keep_writing(returning("a"), "a", 10) == []
+@pytest.mark.parametrize("order", ORDERS)
+def test_majority_that_commits_below_the_old_index_is_one_warning(order: str) -> None:
+    assert keep_writing(returning(), order, 10, term=6) == ["cluster_reset"]
+
+
+def test_new_cluster_whose_leader_comes_late_is_one_warning() -> None:
+    driver = returning()
+    for _second in range(15):
+        report(driver, "b", commit=0, leader="")
+    assert keep_writing(driver, "abc", 10, term=6) == ["cluster_reset"]
+
+
+def test_loss_that_this_run_has_seen_is_critical() -> None:
+    driver = returning()
+    report(driver, "abc", commit=2_000)
+    driver.live(*"abc")
+    for _second in range(15):
+        report(driver, "abc", term=1, commit=10)
+    assert driver.state.health.headline == "The cluster lost data"
+
+
+@pytest.mark.parametrize("gateway", "ab")
+def test_lower_commit_index_of_one_node_is_no_warning(gateway: str) -> None:
+    assert keep_writing(returning(gateway), gateway, 10) == []
 
 
 @pytest.mark.parametrize("behind", "abc")
 def test_lower_term_of_one_node_is_no_reset(behind: str) -> None:
     driver = returning()
-    report(driver, behind, term=2)
+    for _second in range(4):
+        report(driver, behind, term=2)
     assert not any(report(driver, "abc".replace(behind, "")) for _second in range(7))
 
 

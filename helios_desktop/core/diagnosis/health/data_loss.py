@@ -9,7 +9,6 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.ingest.coverage import has_just_launched
 from helios_desktop.core.cluster.state import ClusterState, DataLoss, DirtyLevel, ObserverState, WriteHistory
 from helios_desktop.core.diagnosis.health.evidence import Evidence
 from helios_desktop.core.diagnosis.health.joining import is_waiting_to_join
@@ -36,7 +35,7 @@ def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: O
     """
     term = after.report.latest_term or 0
     cluster_term = state.term or 0
-    if cluster_term <= term or has_just_launched(state):  # see `is_cluster_older`
+    if cluster_term <= term or state.unconfirmed_term is not None:  # see `is_cluster_older`
         return False
 
     # This member's term may have decreased earlier, while other members were still reporting the old term.
@@ -61,33 +60,63 @@ def is_cluster_older(state: ClusterState, before: ObserverState, report: MemberR
     others = (other for other in state.active_observers if other.name != before.name)
     reports = [report, *(other.report for other in others if other.freshness.has_reported)]
     statuses = [known.statuses[-1] for known in reports if known.statuses]
-    lost_terms = (loss.value.old_term or 0 for loss in state.data_losses if loss.value.node == report.node)
-    old_term = max([before.report.latest_term or state.term or 0, *lost_terms])
-
     is_majority = len(statuses) > len(state.members) // 2
+
+    # A node's own term counts, because a node that was cut off may have been behind in the last run too.
+    lost_terms = (loss.value.old_term or 0 for loss in state.data_losses if loss.value.node == report.node)
+    old_term = min(state.unconfirmed_term or 0, max([before.report.latest_term or state.term or 0, *lost_terms]))
     if all(status.term is not None and status.term < old_term for status in statuses):
         return is_majority or not _awaits_others(state, before)
 
     highest = state.writes.highest
-    if highest is None or highest.at_ns >= state.launched_ns:
-        return False
-    if any(status.revision is None and (status.applied_index or 0) >= highest.value for status in statuses):
+    if highest is None or any(_has_reached(status, highest.value) for status in statuses):
         return False
     for known in reports:
         if known.status is not None and _lacks_writes(known.status.value, known, highest, state):
             leader = known.status.value
             is_persisted = leader.log_end is not None or leader.revision is not None
-            # A restart also lowers the commit index, but it ends the term.
-            return is_persisted or (leader.term == old_term and is_majority)
+            # A restart also lowers the commit index, but only in a new term, and only until the next commit.
+            is_final = leader.term == state.unconfirmed_term or (known is report and _has_advanced(before, leader))
+            return is_persisted or (is_majority and is_final)
     return False
+
+
+def _has_reached(status: MemberStatus, progress: int) -> bool:
+    applied_index = status.applied_index if status.revision is None else None
+    return max(_stored_progress(status), applied_index or 0) >= progress
+
+
+def _has_advanced(before: ObserverState, status: MemberStatus) -> bool:
+    """Return whether `status` shows commits since the server's last status of this run."""
+    last = before.report.status if before.freshness.has_reported else None
+    return last is not None and 0 < (last.value.progress or 0) < (status.progress or 0)
 
 
 def _awaits_others(state: ClusterState, observer: ObserverState) -> bool:
     """Return whether another server's first status may still contradict this server's."""
-    if state.now_ns - (observer.freshness.steady_ns or state.now_ns) > observer.capabilities.status_period_ns // 2:
-        return False
+    waited_ns = state.now_ns - (observer.freshness.steady_ns or state.now_ns)
     others = (other for other in state.active_observers if other.name != observer.name)
-    return any(not other.freshness.has_reported and not other.is_failing for other in others)
+    is_early = waited_ns < observer.capabilities.status_period_ns - NS // 2
+    return is_early and any(not other.freshness.has_reported for other in others)
+
+
+def confirm_last_run(state: ClusterState, before: ObserverState, after: ObserverState) -> ClusterState:
+    """Stop comparing the cluster with the last run, once a new status makes `is_cluster_older` moot."""
+    if state.unconfirmed_term is None or after.report.status is None:
+        return state
+    status = after.report.status.value
+    highest = state.writes.highest
+    has_term = status.term is None or status.term >= state.unconfirmed_term
+    if has_term and (highest is None or _has_reached(status, highest.value)):
+        return replace(state, unconfirmed_term=None)
+
+    # One node's lower commit index proves nothing, but its commits must count as writes from here on.
+    is_best_source = status.role is Role.LEADER or not any(
+        other.report.has_role(Role.LEADER) and other.freshness.has_reported for other in state.observers.values()
+    )
+    if has_term and is_best_source and _has_advanced(before, status) and not _awaits_others(state, after):
+        return replace(state, unconfirmed_term=None, writes=WriteHistory(since_ns=state.now_ns))
+    return state
 
 
 def reset_of(state: ClusterState, report: MemberReport) -> ClusterReset:
@@ -140,10 +169,7 @@ def suspect_data_loss(state: ClusterState, before: ObserverState, after: Observe
     is_new_suspect = after.node not in suspects
     if old is not None and is_new_suspect and _has_term_fallen(before, after):
         loss = _loss_of_term(state, before, after, old.value, status)
-    elif highest is not None and _lacks_writes(status, after.report, highest, state):
-        if has_just_launched(state) and highest.at_ns < state.launched_ns:
-            # This is too little for `is_cluster_older`. Unless other nodes add to it, count writes from here.
-            return state if _awaits_others(state, after) else replace(state, writes=WriteHistory(since_ns=state.now_ns))
+    elif highest is not None and state.unconfirmed_term is None and _lacks_writes(status, after.report, highest, state):
         loss = DataLoss(
             "", f"the {_counter(status)} fell from {highest.value} to {_stored_progress(status)}", None, highest.value
         )
