@@ -74,9 +74,9 @@ def test_flood_is_counted_without_full_read(timeline: Timeline) -> None:
         page = Pager(timeline, Query(frozenset({RowKind.ERRORS})), UTC, Page()).newest()
 
     assert [(row.at_ns // NS - MIDNIGHT_S, row.subject) for row, _rows in page.groups] == [
-        (900, "node1 reported an error 300 times:"),
-        (0, "node1 reported an error 541 times:"),
-        (-590, "node1 reported an error 590 times:"),
+        (1_199, "node1 reported an error 300 times:"),
+        (540, "node1 reported an error 541 times:"),
+        (-1, "node1 reported an error 590 times:"),
     ]
     assert event_row_spy.call_count == 11
 

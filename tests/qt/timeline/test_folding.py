@@ -35,14 +35,14 @@ async def test_only_displayed_rows_split_snapshots(
 ) -> None:
     for index, error in ((100, "disk full"), (200, second_error)):
         live.wait(1)
-        live.frame("node1", "error", {"error": error})
-        live.wait(1)
         live.frame("node1", "snapshot", {"index": index, "size_bytes": 1})
+        live.wait(1)
+        live.frame("node1", "error", {"error": error})
 
     lines = await lines_of(window, live)
 
     assert [len(line.grouped) or 1 for line in lines if line.row.kind is RowKind.SNAPSHOTS] == counts
-    assert (lines[0].row.kind, lines[0].row.at_ns) == (RowKind.SNAPSHOTS, live.now_ns)
+    assert (lines[0].row.kind, lines[0].row.at_ns) == (RowKind.ERRORS, live.now_ns)
 
 
 @pytest.mark.slow

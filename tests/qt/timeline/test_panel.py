@@ -153,10 +153,10 @@ async def test_kinds_without_a_chip_are_filter_words(recorded_driver: WindowDriv
 
 @pytest.mark.slow
 async def test_repeats_are_grouped_and_expandable(driver: WindowDriver) -> None:
-    """Repeats are grouped at the position of their first occurrence."""
+    """Repeats are grouped at the position of their newest occurrence."""
     await driver.report_errors(["again", "disk full", "again", "again"])
     await driver.toggle_chip(RowKind.ERRORS)
-    assert [("3 times" in text, "disk full" in text) for text in driver.texts] == [(0, 1), (1, 0)]
+    assert [("3 times" in text, "disk full" in text) for text in driver.texts] == [(1, 0), (0, 1)]
 
     driver.click("3 times")
     assert len(driver.texts) == 5
