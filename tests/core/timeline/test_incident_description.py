@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.headline import headline_since_ns
+from helios_desktop.core.diagnosis.incidents.rows import with_title
 from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Reachability
@@ -22,7 +23,7 @@ from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.replays.lab.truth import Truth, gaps
 from tests.replays.simulation.faults import CAUSES
 from tests.replays.simulation.run import ALL_GATEWAYS, Run, Scenario
-from tests.support.incidents import incident_of, with_title
+from tests.support.incidents import incident_of
 from tests.tools.lab.catalogue import FAULTS
 
 

@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.checkpoint import REDUCER_VERSION
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.diagnosis.incidents.episodes import main_episode
 from helios_desktop.core.journal.database import create_recording
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Writer
@@ -97,7 +98,7 @@ def _why_passages(description: IncidentDescription) -> Iterator[Passage]:
     for mark in description.marks:
         yield Passage("why", f"{mark.what} {mark.more}".rstrip(), _moment(mark.at_ns))
 
-    fault = description.incident.main
+    fault = main_episode(description.incident).incident.main
     yield Passage("why", description.why, _moment(fault.since_ns), fault.node)
 
 

@@ -189,7 +189,7 @@ class _Story:
         ongoing = [outage for outage in outages if outage.ended_ns is None]
         said = ongoing or [outage for outage in outages if outage.has_minimum] or outages
         pauses = [outage for outage in outages if not (outage.has_minimum or self._echoes([outage]))]
-        items = frozenset((*faults, *restarts, *said, *pauses, *self._echoes(said)))
+        items = frozenset[Item]((*faults, *restarts, *said, *pauses, *self._echoes(said)))
         return Episode(lead, self._narrowed(lead, faults, said), items)
 
     def _alike(self, lead: Fault, free: Collection[Item] | None) -> list[Fault]:
