@@ -161,7 +161,7 @@ def timeline_of(*events: Event) -> Timeline:
         ("full slow full", [0]),
         ("snapshot snapshot snapshot", [1, 0]),
         ("snapshot full snapshot snapshot", [2]),
-        ("full snapshot full full snapshot", [1]),
+        ("full snapshot full full snapshot", []),
         ("snapshot stopped snapshot", [0]),
     ],
 )
