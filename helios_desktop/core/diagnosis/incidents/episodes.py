@@ -5,12 +5,12 @@ causes or its effect on writes, and its repeats. It has the form of an incident,
 """
 
 import math
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from helios_desktop.core.diagnosis.incidents.faults import JOIN_NS, is_pattern, with_observed_faults
+from helios_desktop.core.diagnosis.incidents.faults import JOIN_NS, find_faults, is_pattern, with_observed_faults
 from helios_desktop.core.diagnosis.incidents.title import TOGETHER_NS, parts_of, title_of
 from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.diagnosis.rules.consensus import leader_change
@@ -144,7 +144,7 @@ class _Story:
         observed = with_observed_faults(incident)
         if observed is not incident and incident.until_ns is not None:
             observed = observed.cut_off(incident.until_ns)
-        self.faults = observed.faults
+        self.faults = sorted([*observed.faults, *_absorbed_elections(observed)], key=lambda fault: fault.since_ns)
         self.items: list[Item] = [*self.faults, *incident.outages]
         self._causes = {outage: causes_of(outage, self.faults) for outage in incident.outages}
 
@@ -216,8 +216,7 @@ class _Story:
         causes = self._causes[outage]
         if causes and fault.node:
             return fault in causes
-        # A gateway can report the effect before the monitor has noticed the fault.
-        return is_during(fault if causes else replace(fault, since_ns=fault.since_ns - JOIN_NS), outage)
+        return is_during(fault, outage) if causes else _is_near(fault, outage)
 
     def _narrowed(self, lead: Item, faults: Sequence[Fault], outages: Sequence[Outage]) -> Incident:
         whole = self._incident
@@ -252,6 +251,22 @@ class _Story:
             saw_outage=saw_other_outage or (whole.saw_outage and not whole.outages),
             slow_s=whole.slow_s if had_slow_writes else 0,
         )
+
+
+def _is_near(fault: Fault, outage: Outage) -> bool:
+    """Like `is_during`, but a gateway may report the effect before the monitor has noticed the fault."""
+    return is_during(replace(fault, since_ns=fault.since_ns - JOIN_NS), outage)
+
+
+def _absorbed_elections(incident: Incident) -> Iterator[Fault]:
+    """Yield the leader changes that ended a possible pause without a cause, but were filed under an earlier fault."""
+    for pause in incident.outages:
+        if pause.has_minimum or pause.ended_ns is None or any(_is_near(fault, pause) for fault in incident.faults):
+            continue
+        since_ns = pause.began_ns.latest
+        for span in incident.spans:
+            if span.cause == leader_change.RULE.name and since_ns < span.until_ns <= pause.ended_ns + JOIN_NS:
+                yield from find_faults([replace(span, since_ns=since_ns)])  # a span can cover several elections
 
 
 def _stand_in(outages: Sequence[Outage]) -> Fault:
