@@ -54,10 +54,19 @@ async def test_remembers_members_and_reports_lost_quorum(
     for member in others:
         member.kill()
     cluster.restart(first)
-    text = await shown(
-        "serves metrics, but no status: it is probably waiting for a quorum", f"--metrics-port={metrics_port}"
-    )
-    assert "firewall" not in text
+    advice = "serves metrics, but no status: it is probably waiting for a quorum"
+    metrics = f"--metrics-port={metrics_port}"
+
+    # With a history, the headline continues the last run, and the advice is a diagnostic.
+    with shell.start(first.url.replace("http", "etcd"), metrics) as process:
+        try:
+            assert await asyncio.to_thread(any, (advice in line for line in process.stderr or ()))
+        finally:
+            process.terminate()
+
+    for journal in shell.home.rglob("*.journal*"):
+        journal.unlink()
+    assert "firewall" not in await shown(advice, metrics)
 
 
 def test_record_keeps_the_file_of_an_outage_and_exits_with_3(shell: Shell, tmp_path: Path) -> None:

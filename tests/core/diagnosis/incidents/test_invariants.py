@@ -109,8 +109,10 @@ def test_every_loss_alerts_and_resolves(steps: list[tuple[int, dict[str, str]]])
     )
     for incident in cluster.incidents.values():
         episodes = [row.incident for row in episode_rows(incident_row(incident, cluster.state.now_ns))]
-        assert {fault for episode in episodes for fault in episode.faults} == set(incident.faults)
-        assert max(episode.severity for episode in episodes) is incident.severity
+        # Episodes also list the faults behind a pattern. Like the rows, they omit a symptom that a fault has absorbed.
+        assert {fault for episode in episodes for fault in episode.faults} >= set(incident.faults)
+        worst = max(episode.severity for episode in episodes)
+        assert max(fault.severity for fault in incident.faults) <= worst <= incident.severity
 
 
 def test_rules_explain_only_other_rules_and_in_no_cycle() -> None:
