@@ -260,12 +260,14 @@ def _is_near(fault: Fault, outage: Outage) -> bool:
 
 def _absorbed_elections(incident: Incident) -> Iterator[Fault]:
     """Yield the leader changes that ended a possible pause without a cause, but were filed under an earlier fault."""
+    spans = (span for span in incident.spans if span.cause == leader_change.RULE.name)
+    wins = [span for span in spans if span.detail != leader_change.UNKNOWN_WINNER]
     for pause in incident.outages:
         if pause.has_minimum or pause.ended_ns is None or any(_is_near(fault, pause) for fault in incident.faults):
             continue
         since_ns = pause.began_ns.latest
-        for span in incident.spans:
-            if span.cause == leader_change.RULE.name and since_ns < span.until_ns <= pause.ended_ns + JOIN_NS:
+        for span in wins:
+            if since_ns < span.until_ns <= pause.ended_ns + JOIN_NS:
                 yield from find_faults([replace(span, since_ns=since_ns)])  # a span can cover several elections
 
 

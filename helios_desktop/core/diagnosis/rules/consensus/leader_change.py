@@ -15,6 +15,8 @@ from helios_desktop.core.text.sentences import as_sentence
 from helios_protocol.timestamps import NS
 
 _RECENT_NS: Final = 7 * NS  # heuristic: writes pause a few seconds before an election
+UNKNOWN_WINNER: Final = "there was an election"
+"""The detail of an election whose winner no member reports."""
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:
@@ -42,7 +44,7 @@ def _find(context: RuleContext) -> Iterator[Finding]:
         outage = context.state.outages[-1]
         is_election = outage.is_leaderless and not outage.is_end_missed
         if is_election and outage.ended_ns is not None and context.now_ns - outage.ended_ns <= _RECENT_NS:
-            yield _note("there was an election", outage.began_ns.latest, outage.ended_ns)
+            yield _note(UNKNOWN_WINNER, outage.began_ns.latest, outage.ended_ns)
 
 
 def _note(detail: str, since_ns: int, until_ns: int) -> Finding:
