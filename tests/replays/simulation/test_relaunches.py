@@ -22,8 +22,7 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.timeline.historical_health import DISCONNECTED_TYPES, NO_DATA_TYPES
 from helios_desktop.core.timeline.row import RowKind
-from tests.replays.simulation.gateway import DIALECTS
-from tests.replays.simulation.sleeps import SCHEDULES, RelaunchRun, SleepPlan, Views
+from tests.replays.simulation.sleeps import RelaunchRun, SleepPlan, Views, plans
 from tests.support.examples import examples
 from tests.tiers import slow_except
 
@@ -36,19 +35,6 @@ REGRESSIONS: Final = {
     "refused before": SleepPlan(89, 15, "outage across", nodes=5, watches_all=True),
     "incident closes on return": SleepPlan(133, 90, "fault across", "go", nodes=5),
 }
-
-
-def plans(lengths_s: st.SearchStrategy[float]) -> st.SearchStrategy[SleepPlan]:
-    return st.builds(
-        SleepPlan,
-        seed=st.integers(0, 2**32),
-        length_s=lengths_s,
-        schedule=st.sampled_from(SCHEDULES),
-        dialect=st.sampled_from(DIALECTS),
-        nodes=st.sampled_from((3, 5)),
-        watches_all=st.booleans(),
-        write_s=st.sampled_from((0.3, 0.3, 1_000)),
-    )
 
 
 def watch(run: RelaunchRun, *, is_relaunched: bool) -> Views:

@@ -25,16 +25,15 @@ from helios_desktop.core.timeline.historical_health import DISCONNECTED_TYPES, N
 from helios_desktop.core.timeline.row import Row
 from helios_protocol.timestamps import NS
 from tests.replays.lab.replay import RECORDINGS, read_run
-from tests.replays.simulation.gateway import DIALECTS
 from tests.replays.simulation.sleeps import (
     ETCD_RECORDINGS,
     NEVER_S,
-    SCHEDULES,
     Comparison,
     SleepPlan,
     SleepRun,
     Views,
     cut_recording,
+    plans,
 )
 from tests.support.examples import examples
 from tests.tiers import slow_except
@@ -43,15 +42,8 @@ SLEEP_S: Final = 12
 GAP_TYPES: Final = NO_DATA_TYPES | DISCONNECTED_TYPES
 CHANGE_TYPES: Final = {"state_change", "leader_change", "term_change", "peer_change", "snapshot"}
 LENGTHS_S: Final = st.integers(30, 119).map(lambda tenths: tenths / 10) | st.integers(12, 30) | st.integers(30, 150)
-PLANS: Final = st.builds(
-    SleepPlan,
-    seed=st.integers(0, 2**32),
-    length_s=LENGTHS_S,
-    schedule=st.sampled_from(SCHEDULES),
-    dialect=st.sampled_from(DIALECTS),
-    nodes=st.sampled_from((3, 5)),
-    watches_all=st.booleans(),
-    write_s=st.sampled_from((0.3, 0.3, 1_000)),
+PLANS: Final = plans(
+    LENGTHS_S,
     is_suspend=st.booleans(),
     late_s=st.just(0) | st.integers(0, 45) | st.just(NEVER_S),
 ).filter(lambda plan: plan.length_s >= SLEEP_S or not plan.is_suspend)
