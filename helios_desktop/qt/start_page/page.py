@@ -186,27 +186,33 @@ class StartPage(QWidget):
         source = self._view.source
         self.back.show_parts("" if source is None else f"Back to {source.config.name}")
         self._show_parts()
-        self._states_task.start(self._read_last_states())
-        self._recordings_task.start(self._read_recordings())
+        self._start_reading()
         self._version_task.start(self._read_version())
 
     def hideEvent(self, event: QHideEvent) -> None:
         """Cancel background reads to free the CPU for the cluster being displayed."""
         super().hideEvent(event)
-        self._states_task.cancel()
-        self._recordings_task.cancel()
+        self._stop_reading()
 
     # Reading files
 
+    def _start_reading(self) -> None:
+        self._states_task.start(self._read_last_states())
+        self._recordings_task.start(self._read_recordings())
+
+    def _stop_reading(self) -> None:
+        self._states_task.cancel()
+        self._recordings_task.cancel()
+
     def set_cluster_opening(self, *, is_opening: bool) -> None:
-        """Pause or resume reading the saved clusters' last known states from their journals.
+        """Pause or resume reading the journals, for the list of histories and the saved clusters' last known states.
 
         Reading is paused while a cluster is opening, because that cluster is about to replace this page.
         """
         if is_opening:
-            self._states_task.cancel()
+            self._stop_reading()
         elif self._is_cluster_opening and self.isVisible():
-            self._states_task.start(self._read_last_states())
+            self._start_reading()
         self._is_cluster_opening = is_opening
 
     async def _read_last_states(self) -> None:

@@ -341,8 +341,9 @@ def is_during(fault: Fault, outage: Outage) -> bool:
 
 def repeats(fault: Fault, outage: Outage) -> bool:
     """Return whether a fault, such as "node2 had no leader", says no more than the outage's row."""
-    is_symptom = is_effect(fault) and _can_explain(fault) and not RULES[fault.cause].has_duration
-    return is_symptom and is_during(fault, outage)
+    if not is_during(fault, outage):
+        return False
+    return is_effect(fault) and _can_explain(fault) and not RULES[fault.cause].has_duration
 
 
 def is_effect(fault: Fault) -> bool:

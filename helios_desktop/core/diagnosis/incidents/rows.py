@@ -65,7 +65,7 @@ def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False,
     """
     line = _line(incident, last_ns, is_open=is_open, writes=writes)
     return replace(
-        _row(incident, last_ns, is_open=is_open),
+        plain_row(incident, last_ns, is_open=is_open),
         at_ns=line.first.at_ns,
         duration=line.first.duration,
         state=line.first.state,
@@ -98,7 +98,7 @@ def _line(incident: Incident, last_ns: EpochNs, *, is_open: bool, writes: str = 
     now = f". {writes.removesuffix('.')}" if writes else ""
     rest = present + now + past + count if past else present + count + now
     return _Line(
-        first=_row(named[0].incident, last_ns, is_open=is_open),
+        first=plain_row(named[0].incident, last_ns, is_open=is_open),
         text=text_of(first, is_timed=False) + rest,
         timed_text=text_of(first) + rest,
     )
@@ -130,7 +130,7 @@ def named_episodes(incident: Incident) -> tuple[list[Episode], int]:
 
 def episode_rows(row: IncidentRow) -> list[IncidentRow]:
     """Return a row for each of an incident's episodes, oldest first, for lists that have room for all of them."""
-    rows = (_row(episode.incident, row.last_ns, is_open=row.is_open) for episode in episodes(row.incident))
+    rows = (plain_row(episode.incident, row.last_ns, is_open=row.is_open) for episode in episodes(row.incident))
     return sorted(rows, key=lambda episode: episode.at_ns)
 
 
@@ -142,8 +142,8 @@ def with_title(incident: Incident) -> Incident:
     return replace(incident, title=replace(title, line=line, timed_line=timed_line))
 
 
-def _row(incident: Incident, last_ns: EpochNs, *, is_open: bool) -> IncidentRow:
-    """Measure an incident or an episode. The texts are right only for an episode."""
+def plain_row(incident: Incident, last_ns: EpochNs, *, is_open: bool) -> IncidentRow:
+    """Build a row without dividing the incident into episodes, which is slow. Its texts suit only an episode."""
     is_open = is_open and not incident.is_closed
     is_over = incident.over_ns is not None
     if is_open:
