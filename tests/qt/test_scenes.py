@@ -26,7 +26,7 @@ from tests.qt.settling import settle
 from tests.support.fakes import START_S, FakeCluster
 from tests.support.qt import user
 from tests.support.qt.fakes import show
-from tests.support.qt.graphs import hover_tooltip, legend_cell, pixel_at_time
+from tests.support.qt.graphs import hover_text, legend_cell, pixel_at_time
 from tests.support.recordings import NODES, start_recorded_cluster, wait_until_written
 from tests.support.reports import real_recording
 
@@ -257,7 +257,7 @@ class Tour:
         top = round(charts.drawn[0].area.top()) if charts.drawn else round(charts.axis_area.top())
         for y in range(12, top + 20, 16):
             tips = (
-                hover_tooltip(charts, QPoint(charts.gutter + x, y)) for x in range(5, round(charts.scale.width_px), 90)
+                hover_text(charts, QPoint(charts.gutter + x, y)) for x in range(5, round(charts.scale.width_px), 90)
             )
             self.lines += [f"tip: {text!r}" for text in dict.fromkeys(tips) if f"tip: {text!r}" not in self.lines]
         user.point(self.window.panels.header.cluster)

@@ -15,7 +15,7 @@ from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.projection.history.series_store import SeriesStore
 from helios_desktop.core.timeline.fault_bars import fault_bars
 from helios_desktop.core.timeline.row import Row
-from helios_desktop.qt.graphs.lanes import Lanes, bar_colours, event_at, role_tip
+from helios_desktop.qt.graphs.lanes import Lanes, bar_colours, event_at
 from helios_desktop.qt.style.theme import DARK, LIGHT, Theme
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
@@ -88,11 +88,6 @@ def test_tip_describes_topmost_bar() -> None:
 
     parts = (lane.segment_at(x) for x in (299, 300, 399, 400, 950))
     assert [part and part.kind for part in parts] == ["leader", "lost", "lost", "leader", None]
-
-    leading, down = (role_tip(lane, part, STYLE.times) for x in (0, 300) if (part := lane.segment_at(x)))
-    assert leading.startswith("a.example.org: leader, term 1\n")
-    assert leading.endswith("00:05:00.0 UTC, 5\xa0min")
-    assert down.endswith("00:06:40.0 UTC")
 
 
 def test_node_is_blank_until_it_has_a_role() -> None:

@@ -18,7 +18,7 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Heal, Partition, Stop
 from tests.support.fakes import NS, START_S, FakeCluster
 from tests.support.qt.fakes import show
-from tests.support.qt.graphs import ensure_drawn, hover_tooltip, lane_y, pixel_at_time
+from tests.support.qt.graphs import ensure_drawn, hover_text, lane_y, pixel_at_time
 from tests.support.qt.simulated import FakeDemoCluster
 from tests.support.qt.steps import click_event, wait_for_selection, wait_for_timeline
 from tests.support.qt.user import choose_action, click, click_link, links, press, wait_for_child
@@ -323,8 +323,8 @@ async def test_bar_band_and_marks_have_tooltips(window: MainWindow) -> None:
         (band.since_ns, plot_y, band.text),
         *((marker.at_ns, plot_y, marker.text) for marker in style.markers),
     ):
-        assert " ".join(phrase.split()) in " ".join(hover_tooltip(charts, pixel_at_time(charts, at_ns / NS, y)).split())
-    assert "partitioned" not in hover_tooltip(charts, pixel_at_time(charts, bar.since_ns / NS - 3, bar_y))
+        assert " ".join(phrase.split()) in " ".join(hover_text(charts, pixel_at_time(charts, at_ns / NS, y)).split())
+    assert "partitioned" not in hover_text(charts, pixel_at_time(charts, bar.since_ns / NS - 3, bar_y))
 
 
 @pytest.mark.slow
@@ -451,8 +451,8 @@ async def test_latency_spike_has_labelled_band_but_no_bar(window: MainWindow, li
     outside = pixel_at_time(charts, live.now_s - 22, plot_y)
     picture = charts.grab().toImage()
     assert picture.pixel(inside) != picture.pixel(outside)
-    assert "): 90" in hover_tooltip(charts, inside)
-    assert hover_tooltip(charts, pixel_at_time(charts, live.now_s - 7, 8)).startswith("node1: leader")
+    assert "): 90" in hover_text(charts, inside)
+    assert hover_text(charts, pixel_at_time(charts, live.now_s - 7, 8)).startswith("node1: leader")
 
 
 async def test_why_with_one_gateway_finds_no_problem(window: MainWindow) -> None:

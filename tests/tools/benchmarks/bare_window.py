@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import numpy as np
 import pyqtgraph as pg
-from PySide6.QtCore import QSize, QTimer
+from PySide6.QtCore import QPointF, QSize, QTimer
 from PySide6.QtWidgets import QApplication
 
 _SAMPLES: Final = 300
@@ -43,6 +43,18 @@ class BareWindow:
     def points(self) -> int:
         """The number of points in all lines."""
         return len(self._curves) * _SAMPLES
+
+    def add_cursor(self) -> None:
+        """Add a line to each plot that follows the pointer, as in pyqtgraph's crosshair example."""
+        library: Any = pg
+        self.cursors = [library.InfiniteLine() for _plot in self._plots]
+        for plot, cursor in zip(self._plots, self.cursors, strict=True):
+            plot.addItem(cursor, ignoreBounds=True)
+        self.view.scene().sigMouseMoved.connect(self._move_cursor)
+
+    def _move_cursor(self, at: QPointF) -> None:
+        for cursor in self.cursors:
+            cursor.setValue(self._plots[0].vb.mapSceneToView(at).x())
 
     def redraw(self) -> None:
         """Scroll to the current time, with new samples."""
