@@ -330,7 +330,7 @@ async def test_tour_of_the_timeline(window: MainWindow, night: FakeCluster) -> N
     user.turn_wheel(rows.viewport(), -1)
     night.frame("node1", "error", {"error": "out of memory"})
     await tour.after("a row arrives while the list is scrolled")
-    user.click(header.newer)
+    user.click(rows.corner.newer)
     await tour.after("show the new row")
     check_text("timeline-tour", tour.lines)
 

@@ -6,6 +6,7 @@ import unicodedata
 import pytest
 
 from helios_desktop.core.model.event_filter import SEPARATOR, EventFilter, PatternError, TextMatcher, phrases, tokens
+from helios_desktop.core.timeline.filter_syntax import parse_filter
 
 SEEN = SEPARATOR.join(("node2 leads, term 7", "leader_change", "node2", "gw1.example:8443"))
 RAW = '{"type":"status","data":{"leader_id":"node2","note":"größer"}}'
@@ -100,3 +101,19 @@ def test_tokens_match_sqlite() -> None:
     connection.close()
     differing = [sign for number, sign in enumerate(signs, 1) if tokens(f"a{sign}b") != sqlite_tokens[number]]
     assert differing == []
+
+
+@pytest.mark.parametrize(
+    ("typed", "marked"),
+    [
+        ("time", ["Time", "time"]),
+        ("node1", ["node1"]),
+        ('"took 2.5 ms"', ["took 2.5\N{NO-BREAK SPACE}ms"]),
+        ("/node[0-9]{2}/", ["node12"]),
+        ("-time type:error", []),
+    ],
+)
+def test_spans_locate_matches(typed: str, marked: list[str]) -> None:
+    text = "node1 and node12: ReadTimeout, timed out in uptime, took 2.5\N{NO-BREAK SPACE}ms"
+
+    assert [text[start:end] for start, end in TextMatcher(parse_filter(typed)).spans(text)] == marked

@@ -63,7 +63,7 @@ def line(event_type: str, body: Fact) -> str:
         ),
         (
             '{"type":"uptime","data":{"current_uptime":"24h30m0s","total_sessions":5,"total_uptime":"120h15m30s"}}',
-            "up 1\xa0d, session 5, 5\xa0d in total",
+            "up 1\xa0d 30\xa0min, session 5, 5\xa0d in total",
         ),
         (
             '{"type":"snapshot","data":{"index":1000,"term":5,"size_bytes":1048576,"duration_ms":150}}',

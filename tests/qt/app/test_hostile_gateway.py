@@ -16,7 +16,6 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.app.application import Application
-from helios_desktop.qt.timeline.chips import ALL_MESSAGES
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.message_types import PERIODIC_TYPES
 from tests.support.hostile_gateway import (
@@ -89,8 +88,12 @@ async def test_every_panel_and_page(app: Application, window: MainWindow) -> Non
         assert monitor is not None
         await until(lambda: monitor.state.open_incidents)
 
-        panels.timeline.header.chips.choose(ALL_MESSAGES)
-        panels.timeline.header.choose(EventFilter(hidden_types=frozenset(PERIODIC_TYPES)))
+        for event_filter in (EventFilter(hidden_types=frozenset(PERIODIC_TYPES)), EventFilter(text="minor")):
+            panels.timeline.header.tabs.toggle()
+            panels.timeline.header.choose(event_filter)
+            await wait_for_timeline(window)
+            await check(window)
+        panels.timeline.header.clear()
         await wait_for_timeline(window)
         panels.charts.selection.show(list(panels.charts.selection.titles))
         user.choose_action(window.commands["verdict.why"])

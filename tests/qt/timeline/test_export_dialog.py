@@ -419,8 +419,8 @@ async def test_all_messages_add_to_the_chips(qtbot: QtBot, monitor: Monitor) -> 
     assert dialog.query.kinds == {RowKind.MEMBERSHIP, RowKind.PERIODIC, RowKind.STEPS}
 
 
-async def test_all_messages_chip_sets_its_option(qtbot: QtBot, monitor: Monitor) -> None:
-    dialog = open_dialog(qtbot, monitor, Query(ALL_KINDS))
+async def test_messages_tab_includes_all_messages(qtbot: QtBot, monitor: Monitor) -> None:
+    dialog = open_dialog(qtbot, monitor, Query(is_messages=True))
     assert dialog.includes_all.isChecked()
     assert not dialog.applies_filter.isVisible()
     assert dialog.query.listed_kinds == ALL_KINDS
@@ -429,18 +429,6 @@ async def test_all_messages_chip_sets_its_option(qtbot: QtBot, monitor: Monitor)
     await wait_for_tasks()
 
     assert dialog.query.listed_kinds == DEFAULT_KINDS
-
-
-async def test_all_messages_chip_is_not_part_of_the_filter(qtbot: QtBot, monitor: Monitor) -> None:
-    kinds = frozenset({RowKind.MEMBERSHIP, RowKind.PERIODIC, RowKind.STEPS})
-    dialog = open_dialog(qtbot, monitor, Query(kinds))
-    assert dialog.applies_filter.text() == "Apply filter: membership"
-    assert dialog.query.kinds == kinds
-
-    user.click(dialog.applies_filter)
-    await wait_for_tasks()
-
-    assert dialog.query.listed_kinds == ALL_KINDS
 
 
 @pytest.mark.parametrize("name", ["frames", "events", "log"])

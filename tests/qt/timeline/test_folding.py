@@ -4,8 +4,6 @@ import json
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QEvent
-from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.model.event_filter import EventFilter
@@ -79,18 +77,3 @@ def test_bundles_keep_unflagged_errors_apart(tmp_path: Path, is_stored: bool) ->
         rows = list(index.rows(Query(is_bundled=True), EventFilter(), is_backwards=False))
 
     assert sum(row.count for row in rows if row.is_stop_report) == 40
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("width", [1280, 1366, 1920])
-async def test_new_incidents_leave_filter_field(window: MainWindow, live: FakeCluster, width: int) -> None:
-    window.resize(width, 800)
-    await lines_of(window, live)
-    header = window.panels.timeline.header
-    await until(header.search.isVisible)
-
-    header.show_new_incidents(12)
-    QApplication.sendPostedEvents(None, QEvent.Type.LayoutRequest)
-
-    assert header.search.isVisible()
-    assert not header.search.geometry().intersects(header.unseen_button.geometry())

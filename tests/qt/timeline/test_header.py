@@ -4,14 +4,14 @@ import pytest
 from msgspec.structs import replace
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QSignalSpy, QTest
-from PySide6.QtWidgets import QApplication, QLabel, QMenu
+from PySide6.QtWidgets import QApplication, QMenu
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.timeline.filter_syntax import filter_text, parse_filter
-from helios_desktop.core.timeline.row import ALL_KINDS, Row, RowKind
+from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.qt.style.dimensions import WIDE_PX, scaled
-from helios_desktop.qt.timeline.chips import ALL_MESSAGES, Chips, chip_names, without_all_messages
+from helios_desktop.qt.timeline.chips import Chips
 from helios_desktop.qt.timeline.event_menu import filter_choices
 from helios_desktop.qt.timeline.header import TimelineHeader
 from tests.support.fakes import FakeCluster
@@ -35,7 +35,7 @@ def active_menu() -> QMenu:
 
 
 def test_chip_overflow_menu(qtbot: QtBot) -> None:
-    """Chips that have no rows are hidden, and chips that do not fit move to the menu."""
+    """Chips that do not fit move to the menu."""
 
     def visible_chips() -> list[str]:
         return [button.text() for button in chips.buttons.values() if button.isVisible()]
@@ -50,21 +50,26 @@ def test_chip_overflow_menu(qtbot: QtBot) -> None:
     # Chips stay visible while their counts are pending.
     chips.show_counts(counts)
     chips.show_counts({})
-    assert visible_chips() == ["Faults …", "Errors …", "All messages"]
+    assert visible_chips() == ["Faults …", "Elections …", "Membership …", "Errors …", "Snapshots …"]
 
     chips.show_counts(counts)
-    assert visible_chips() == ["Faults 2", "Errors 12 k", "All messages"]
+    assert visible_chips() == ["Faults 2", "Elections 0", "Membership 0", "Errors 12k", "Snapshots 0"]
     assert chips.more.isHidden()
 
     # A selected chip has priority when space is limited.
     errors = chips.buttons[RowKind.ERRORS]
     user.click(errors)
-    chips.resize(errors.sizeHint().width() + chips.more.sizeHint().width() + 20, 40)
-    assert visible_chips() == ["Errors 12 k"]
+    chips.resize(errors.width() + chips.more.sizeHint().width() + 20, 40)
+    assert visible_chips() == ["Errors 12k"]
 
     # The menu toggles the hidden chips.
     user.click(chips.more)
-    assert [entry.text() for entry in active_menu().actions()] == ["Faults 2", "All messages"]
+    assert [entry.text() for entry in active_menu().actions()] == [
+        "Faults 2",
+        "Elections 0",
+        "Membership 0",
+        "Snapshots 0",
+    ]
     user.choose(active_menu(), "Faults")
     assert chips.kinds == {RowKind.ERRORS, RowKind.FAULTS, RowKind.OUTAGES}
 
@@ -73,25 +78,11 @@ def test_chip_overflow_menu(qtbot: QtBot) -> None:
     user.choose(active_menu(), "Errors")
     assert visible_chips() == ["Faults 2"]
 
-    chips.resize(chips.buttons[RowKind.FAULTS].sizeHint().width() + 10, 40)
+    chips.resize(chips.buttons[RowKind.FAULTS].width() + 10, 40)
     assert visible_chips() == []
 
     # Closed menus are deleted.
     qtbot.waitUntil(lambda: not chips.findChildren(QMenu))
-
-
-def test_all_messages_adds_to_other_chips(header: TimelineHeader) -> None:
-    chips = header.chips
-    chips.show_counts(dict.fromkeys(RowKind, 0) | {RowKind.ERRORS: 1})
-    QApplication.sendPostedEvents()
-
-    user.click(chips.buttons[ALL_MESSAGES])
-    assert chips.kinds == ALL_KINDS
-    assert chip_names(without_all_messages(chips.kinds)) == []
-
-    user.click(chips.buttons[RowKind.ERRORS])
-    assert chips.kinds == {RowKind.ERRORS, RowKind.PERIODIC, RowKind.STEPS}
-    assert chip_names(without_all_messages(chips.kinds)) == ["Errors"]
 
 
 def test_kind_without_a_chip_does_not_filter(header: TimelineHeader) -> None:
@@ -99,37 +90,24 @@ def test_kind_without_a_chip_does_not_filter(header: TimelineHeader) -> None:
     assert not header.chips.kinds
 
 
-def test_search_field_collapses_when_unused(qtbot: QtBot, header: TimelineHeader) -> None:
-    header.chips.show_counts(dict.fromkeys(RowKind, 1))
-    header.resize(scaled(700), 100)
-    search = header.search
+def test_search_field_applies_and_clears(qtbot: QtBot, header: TimelineHeader) -> None:
     changed_spy = QSignalSpy(header.changed)
     left_spy = QSignalSpy(header.left)
-    assert not search.isVisible()
 
     # Submitting the same text twice changes the filter once.
-    user.click(header.search_button)
+    header.focus_search()
     user.press(header, "X, Return, Return")
     assert header.filter == EventFilter(text="x")
     assert changed_spy.count() == 1
     assert left_spy.count() == 2
 
-    # A field with text stays visible without focus.
-    header.export.setFocus()
-    assert search.isVisible()
-
-    user.click(header.search_button)
-    assert search.hasFocus()
-    assert search.selectedText() == "x"
-
-    # An empty field collapses when it loses focus.
+    header.focus_search()
+    assert header.search.selectedText() == "x"
     user.press(header, "Esc")
     qtbot.waitUntil(lambda: header.filter == EventFilter())
-    assert search.isVisible()
     header.export.setFocus()
-    assert not search.isVisible()
 
-    # Errors are shown even while the field is collapsed.
+    # Errors are shown even while the field is unused.
     header.show_counts({}, (), "Cannot read.")
     assert header.message.isVisible()
     assert header.message.text() == "Cannot read."
@@ -146,7 +124,7 @@ def test_match_count_message(header: TimelineHeader) -> None:
     header.choose(EventFilter(text="x"))
     assert message(errors=1) == "Searching…"
     assert message(errors=1, faults=None) == "1 match"
-    assert message(errors=1, faults=2, notes=4) == "3 matches, and 4 in other kinds of rows"
+    assert message(errors=1, faults=2, notes=4) == "3 matches, 4 more hidden"
 
     # A syntax error replaces the count until it is corrected.
     for text, expected, kind in (("/(/", "not a valid", "problem"), ("x", "3 matches", "faint")):
@@ -213,38 +191,15 @@ def test_typed_times_stay_fixed_until_edited(header: TimelineHeader, live: FakeC
 
 
 def test_labels_adapt_to_width(header: TimelineHeader) -> None:
-    title = next(label for label in header.findChildren(QLabel) if label.text() == "Timeline")
-    assert not header.more_graphs.isVisible()
-    assert not header.unseen_button.isVisible()
-
-    for width, has_more, has_title, text in (
-        (700, False, False, ""),
-        (900, False, True, ""),
-        (910, True, False, ""),
-        (1_100, True, True, "Filter"),
-    ):
-        header.more_graphs.setVisible(has_more)
+    for width, text in (900, ""), (1_100, "More graphs"):
         header.resize(scaled(width), 100)
-        assert title.isVisible() == has_title
-        assert header.search_button.text() == text
-        assert ("Filter" in header.search_button.toolTip()) is (not text)
+        assert header.more_graphs.text() == text
+        assert ("More graphs" in header.more_graphs.toolTip()) is (not text)
 
     # A wide header uses larger fonts.
-    original_sizes = {part: part.fontInfo().pixelSize() for part in (title, header.export)}
+    original_sizes = {part: part.fontInfo().pixelSize() for part in (header.tabs, header.export)}
     header.resize(WIDE_PX, 100)
     assert all(part.fontInfo().pixelSize() > px for part, px in original_sizes.items())
-
-
-def test_new_incidents_button(header: TimelineHeader) -> None:
-    button = header.unseen_button
-
-    header.show_new_incidents(3)
-    assert button.isVisible()
-    assert button.text() == "3 new"
-    assert "3 new incidents" in button.toolTip()
-
-    header.show_new_incidents(0)
-    assert not button.isVisible()
 
 
 def test_row_menu_filter_choices() -> None:
@@ -257,17 +212,3 @@ def test_row_menu_filter_choices() -> None:
         "Show only error": "type:error x",
         "Exclude error": "-type:error x",
     }
-
-
-def test_search_field_is_shown_if_it_fits(qtbot: QtBot, header: TimelineHeader) -> None:
-    header.resize(scaled(700), 100)
-    assert header.search.isVisible()
-    assert header.search_button.isHidden()
-
-    header.chips.show_counts(dict.fromkeys(RowKind, 1))
-    qtbot.waitUntil(header.search.isHidden)
-
-    user.click(header.search_button)
-    header.resize(WIDE_PX, 100)
-    assert header.search_button.isHidden()
-    assert header.search.hasFocus()

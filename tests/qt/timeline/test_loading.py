@@ -18,7 +18,6 @@ from helios_desktop.core.text.formatting import TimeStyle
 from helios_desktop.core.timeline.row import Query, RowKind
 from helios_desktop.qt.navigation.navigator import UNREADABLE
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.timeline.chips import ALL_MESSAGES
 from helios_desktop.qt.timeline.loader import STEP
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_system.compat import IS_WINDOWS
@@ -126,19 +125,19 @@ async def test_scrolling_pages_in_both_directions(driver: PanelDriver) -> None:
 
     # Scroll up to the newest row, one page at a time.
     for top, newest in ((2 * STEP + 20, 3 * STEP + 20), (3 * STEP + 20, last)):
-        assert driver.header.newer.text() == "Newest"
+        assert driver.rows.corner.newer.text() == "Newest"
         rows.scrollToTop()
         assert await driver.listed_errors() == descending(newest, 0)
         assert await driver.is_centred(top)
-    assert driver.header.newer.isHidden()
+    assert driver.rows.corner.newer.isHidden()
 
     # New rows are only counted until the list is scrolled to the top.
     await driver.report_errors([last + 1])
     assert await driver.listed_errors() == descending(last, 0)
-    assert driver.header.newer.text() == "1 newer"
+    assert driver.rows.corner.newer.text() == "1 newer"
 
     rows.scrollToTop()
-    await until(driver.header.newer.isHidden)
+    await until(driver.rows.corner.newer.isHidden)
     previous_errors = await driver.listed_errors()
     await driver.report_errors([last + 2])
     assert await driver.listed_errors() == descending(last + 2, previous_errors[-1])
@@ -153,7 +152,7 @@ async def test_older_button_loads_rows(driver: PanelDriver) -> None:
 
     assert await driver.listed_errors() == descending(STEP + 9, 0)
     assert not driver.rows.older.isVisible()
-    assert not driver.header.newer.isVisible()
+    assert not driver.rows.corner.newer.isVisible()
 
 
 async def test_short_list_keeps_older_page(driver: PanelDriver) -> None:
@@ -203,10 +202,9 @@ async def test_selected_range_can_be_cleared(driver: PanelDriver) -> None:
     driver.view.navigator.select_range((time_of(1) / NS, time_of(3) / NS))
     await until(lambda: len(driver.panel.page.rows) == 2)
 
-    click(driver.header.clear_range)
+    driver.view.navigator.go_back()
 
     assert await driver.listed_errors() == descending(5, 0)
-    assert driver.header.clear_range.isHidden()
 
 
 async def test_hidden_panel_provides_past_headline(driver: PanelDriver) -> None:
@@ -245,9 +243,9 @@ async def test_pause_holds_rows_until_newer_clicked(driver: PanelDriver) -> None
     for numbers, text in (([STEP], "1 newer"), (range(STEP + 1, 2 * STEP + 1), f"{STEP}+ newer")):
         await driver.report_errors(numbers)
         assert await driver.listed_errors() == descending(STEP - 1, 0)
-        assert driver.header.newer.text() == text
+        assert driver.rows.corner.newer.text() == text
 
-    user.click(driver.header.newer)
+    user.click(driver.rows.corner.newer)
     assert await driver.listed_errors() == descending(2 * STEP, STEP + 1)
     assert driver.rows.hasFocus()
 
@@ -262,12 +260,12 @@ async def test_selection_holds_only_periodic_list(driver: PanelDriver) -> None:
     assert await driver.listed_errors() == [1, 0]
     assert driver.selected_events == [driver.events[0]]
 
-    driver.header.chips.choose(RowKind.ERRORS, ALL_MESSAGES)
+    driver.header.choose(EventFilter(types=frozenset({"error", "status"})))
     await driver.report_errors([2])
     assert await driver.listed_errors() == [1, 0]
     assert driver.selected_events == [driver.events[0]]
 
-    user.click(driver.header.newer)
+    user.click(driver.rows.corner.newer)
     await driver.report_errors([3])
     assert await driver.listed_errors() == [3, 2, 1, 0]
     assert driver.selected_events == []
@@ -472,9 +470,9 @@ async def test_new_incidents_button_resets_view(driver: PanelDriver) -> None:
     assert driver.rows.hasFocus()
     header.chips.choose(RowKind.ERRORS)
     view.navigator.pause()
-    header.show_new_incidents(1)
+    driver.rows.corner.show_new_incidents(1)
 
-    user.click(header.unseen_button)
+    user.click(driver.rows.corner.unseen_button)
 
     assert view.node is None
     assert view.is_present
@@ -502,9 +500,9 @@ async def test_rows_after_a_fixed_range_are_counted(driver: PanelDriver) -> None
     await driver.report_errors(range(6))
     driver.view.navigator.select_range((time_of(1) / NS, time_of(3) / NS))
     await until(lambda: len(driver.panel.page.rows) == 2)
-    assert driver.header.newer.text().endswith("3 newer")
+    assert driver.rows.corner.newer.text().endswith("3 newer")
 
-    click(driver.header.newer)
+    click(driver.rows.corner.newer)
 
     await until(lambda: len(driver.panel.page.rows) >= 6)
     assert driver.header.selected_range_ns is None

@@ -14,7 +14,6 @@ from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.playback.notes_controller import NoteDialog
-from helios_desktop.qt.timeline.chips import ALL_MESSAGES
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.loader import STEP
 from helios_desktop.qt.timeline.row_delegate import elide_message
@@ -133,7 +132,11 @@ async def test_chip_count_matches_rows(recorded_driver: WindowDriver) -> None:
 async def test_minor_events_include_connection_steps(driver: WindowDriver) -> None:
     assert not [row for row in driver.panel.page.rows if row.type == "connection"]
 
-    await driver.toggle_chip(ALL_MESSAGES)
+    user.fill(driver.header.search, "mi")
+    assert driver.header.search.completer().currentCompletion() == "minor events"
+    user.fill(driver.header.search, "minor events")
+    user.press(driver.header.search, "Return")
+    await driver.settle()
 
     assert [row for row in driver.panel.page.rows if row.type == "connection"]
 
@@ -141,9 +144,8 @@ async def test_minor_events_include_connection_steps(driver: WindowDriver) -> No
 async def test_kinds_without_a_chip_are_filter_words(recorded_driver: WindowDriver) -> None:
     driver = recorded_driver
     driver.fake.monitor.put_note(new_note("Deployed", driver.fake.now_ns, driver.fake.now_ns))
-    await driver.toggle_chip(ALL_MESSAGES)
 
-    for kind in (RowKind.NOTES, RowKind.OTHER, RowKind.PERIODIC, RowKind.STEPS):
+    for kind in (RowKind.NOTES, RowKind.OTHER, RowKind.STEPS):
         user.press(driver.window, "Ctrl+F")
         user.fill(driver.header.search, kind.label)
         user.press(driver.window, "Return")
@@ -219,10 +221,9 @@ async def test_click_opens_inspector(driver: WindowDriver) -> None:
     text = driver.window.panels.inspector.text.plain_text
     assert text.index('"error": "disk full"') < text.index("What it means")
 
-    # Chips that have rows still fit beside the inspector.
+    # The chips still fit beside the inspector.
     QApplication.sendPostedEvents()
     assert driver.header.chips.buttons[RowKind.ERRORS].isVisible()
-    assert not driver.header.chips.buttons[RowKind.FAULTS].isVisible()
 
     # Clicking the same row reopens the inspector.
     user.click(driver.window.panels.side.close_)
@@ -296,13 +297,13 @@ async def test_scrolling_holds_back_new_rows(driver: WindowDriver) -> None:
 
     await driver.report_errors(faults(range(50, 87)))
     assert driver.texts == original_texts
-    assert driver.header.newer.text() == "37 newer"
+    assert driver.rows.corner.newer.text() == "37 newer"
     assert driver.window.view.is_present
 
-    user.click(driver.header.newer)
+    user.click(driver.rows.corner.newer)
     await driver.settle()
     assert "fault 86." in driver.rows.indexAt(QPoint()).data()
-    assert driver.header.newer.isHidden()
+    assert driver.rows.corner.newer.isHidden()
 
 
 @pytest.mark.slow
@@ -389,7 +390,7 @@ async def test_copy_and_filter_selected_rows(driver: WindowDriver) -> None:
     await driver.report_errors(["disk full", "again", "again"])
     driver.click("disk full")
     driver.click("2 times", Qt.KeyboardModifier.ShiftModifier)
-    assert driver.header.selection.text().startswith("3 rows over ")
+    assert driver.rows.corner.selection.text().startswith("3 rows over ")
 
     # Groups are copied as individual rows.
     user.press(driver.rows, "Ctrl+C")

@@ -7,7 +7,6 @@ import pytest
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.qt.timeline.chips import ALL_MESSAGES
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import FakeCluster
 from tests.support.qt import user
@@ -60,27 +59,21 @@ async def test_key_enlarges_and_escape_restores(window: MainWindow, size: tuple[
     assert (panels.timeline.size(), panels.charts.size(), painted_rows(window)) == before
 
 
-async def test_rows_show_node_type_and_time_precision(window: MainWindow) -> None:
-    user.press(window, "Ctrl+T")
+@pytest.mark.parametrize("is_messages", [False, True])
+@pytest.mark.parametrize("width", [640, 800, 1280])
+async def test_enlarging_never_shows_less_text(window: MainWindow, width: int, is_messages: bool) -> None:
+    window.resize(width, 800)
+    if is_messages:
+        user.press(window, "Ctrl+Shift+M")
     await settle(window)
-    assert re.search(r":\d\d\.\d{3}\|node2\|snapshot\|", painted_rows(window))
-    assert re.search(r":\d\d\|node\d\|fault\|", painted_rows(window))
-
-    window.resize(640, 480)
-    await settle(window)
-    assert "|node2|" in painted_rows(window)
-    assert "|snapshot|" not in painted_rows(window)
-
-
-async def test_periodic_message_names_its_node_once(window: MainWindow) -> None:
-    user.click(window.panels.timeline.header.chips.buttons[ALL_MESSAGES])
-    await settle(window)
-    assert "|node2: " in painted_rows(window)
+    texts = [text for text in painted_rows(window).split("|") if not re.fullmatch(r"[\d:.]+", text)]
 
     user.press(window, "Ctrl+T")
     await settle(window)
-    assert "|node2|status|" in painted_rows(window)
-    assert "|node2:" not in painted_rows(window)
+
+    assert set(texts) <= set(painted_rows(window).split("|"))
+    assert re.search(r":\d\d\.\d{3}\|node2", painted_rows(window))
+    assert ("|node2|snapshot|" in painted_rows(window)) is is_messages
 
 
 async def test_enlarging_keeps_the_selection_and_the_side_panel(window: MainWindow) -> None:

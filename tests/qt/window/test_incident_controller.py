@@ -233,7 +233,7 @@ async def test_new_incident_is_counted_while_a_past_one_is_shown(
     await healed_cluster.fault(Stop(healed_cluster.leader))
     await healed_cluster.run(20)
     await until(lambda: len(timeline.incidents()) == 2)
-    assert timeline.header.newer.isVisible() is True
+    assert timeline.rows.corner.newer.isVisible() is True
     assert window.view.is_present is False
 
 
@@ -304,7 +304,7 @@ async def test_side_panel_adds_incident_graph(window: MainWindow) -> None:
 
 
 @pytest.mark.slow
-async def test_bar_band_and_marks_have_tooltips(window: MainWindow) -> None:
+async def test_bar_band_and_marks_are_in_the_card(window: MainWindow) -> None:
     cluster, _incident = await cut_off(None)
     show(window.view, cluster.fake.monitor)
     await wait_for_timeline(window)
@@ -320,7 +320,7 @@ async def test_bar_band_and_marks_have_tooltips(window: MainWindow) -> None:
     assert style.markers
     for at_ns, y, phrase in (
         (cluster.fake.now_ns - NS, bar_y, "is partitioned"),
-        (band.since_ns, plot_y, band.text),
+        (band.since_ns, plot_y, band.text.capitalize()),
         *((marker.at_ns, plot_y, marker.text) for marker in style.markers),
     ):
         assert " ".join(phrase.split()) in " ".join(hover_text(charts, pixel_at_time(charts, at_ns / NS, y)).split())

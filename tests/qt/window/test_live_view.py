@@ -97,7 +97,7 @@ async def test_range_in_the_past_is_not_called_live(
     window: MainWindow, live: FakeCluster, gesture: Callable[[MainWindow], None]
 ) -> None:
     header = window.panels.header
-    newer = window.panels.timeline.header.newer
+    newer = window.panels.timeline.rows.corner.newer
 
     for way_back, errors in (header.pause, ("disk full", "no memory")), (newer, ("bad sector", "no route")):
         gesture(window)

@@ -32,7 +32,6 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.password_dialog import PasswordDialog
 from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog
 from helios_desktop.qt.style.theme import LIGHT
-from helios_desktop.qt.timeline.chips import ALL_MESSAGES
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fake_demo import FakeDemo
 from tests.support.fakes import FakeCluster
@@ -304,7 +303,8 @@ async def test_live_state_is_always_visible(watching: MainWindow, live: FakeClus
     for number in range(40):
         live.now_s += 0.1
         live.frame("node1", "peer_change", {"event_type": "updated", "peer_id": f"peer{number}"})
-    timeline.header.chips.choose(*([ALL_MESSAGES] if held == "messages" else []))
+    if held == "messages":
+        timeline.header.tabs.toggle()
     await wait_for_timeline(watching)
     watching.grab()
     rows = timeline.rows
@@ -326,8 +326,8 @@ async def test_live_state_is_always_visible(watching: MainWindow, live: FakeClus
     else:
         assert rows.indexAt(QPoint()).data() == first
     if held == "timeline":
-        assert timeline.header.newer.isVisible()
-        click(timeline.header.newer)
+        assert timeline.rows.corner.newer.isVisible()
+        click(timeline.rows.corner.newer)
         await until(lambda: any(row.incident for row in timeline.page.rows))
 
 

@@ -8,7 +8,6 @@ from typing import Any, Final
 
 import pytest
 
-from helios_desktop.qt.timeline.chips import ALL_MESSAGES
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.captured_frames import captured_frames
 from tests.support.examples import IS_FUZZING
@@ -54,7 +53,7 @@ async def test_malicious_messages_do_not_break_any_panel(
     show(window.view, fake.monitor)
     graphs = window.panels.charts
     timeline = window.panels.timeline
-    timeline.header.chips.choose(ALL_MESSAGES)
+    timeline.header.tabs.toggle()
     for step in range(30):
         fake.now_s += 1
         for kind, message in by_type.items():

@@ -31,6 +31,7 @@ SHORTCUTS = {
     "Ctrl+Shift+G": "events.previous",
     "Ctrl+B": "notes.bookmark",
     "Ctrl+Shift+B": "notes.list",
+    "Ctrl+Shift+M": "timeline.messages",
     "Ctrl+T": "timeline.enlarge",
     "Ctrl+Meta+F" if sys.platform == "darwin" else "F11": "window.full",
     "Ctrl+Shift+C": "graphs.picture",
@@ -56,7 +57,7 @@ async def test_menu_items(watching: MainWindow) -> None:
     } == {
         "File": "Open recording…, Export timeline… | Close cluster | Settings…, Quit",
         "View": "Filter timeline, Search… | Pause | Next incident, Previous incident | Add note…, Notes… | "
-        "Enlarge timeline, Full screen, Reset layout",
+        "Show messages, Enlarge timeline, Full screen, Reset layout",
         "Cluster": "Connect…, Edit connection…, Reconnect, Disconnect | All clusters, Saved clusters | Start demo | "
         "Mute alerts",
         "Mute alerts": "1 hour, 4 hours, 24 hours",

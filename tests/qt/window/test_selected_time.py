@@ -169,7 +169,7 @@ async def test_top_bar_and_ongoing_fault_stay_live(window: MainWindow, minute: F
     assert header.live.property("health") == "degraded"
     assert seen(window)[0] == "The cluster was healthy"
     assert ensure_drawn(window.panels.charts).visible_ns() == visible_ns
-    click(timeline.header.newer)
+    click(timeline.rows.corner.newer)
     await wait_for_timeline(window)
     number = next(number for number, line in enumerate(timeline.model.lines) if line.row.fault)
     click_row(timeline.rows, timeline.model.index(number))

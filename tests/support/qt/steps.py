@@ -5,11 +5,9 @@ from PySide6.QtWidgets import QApplication, QMenu
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.projection.node_values import Panel
 from helios_desktop.qt.navigation.navigator import LOADING
-from helios_desktop.qt.timeline.chips import ALL_MESSAGES
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.gateway_offer import GatewayDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_protocol.message_types import PERIODIC_TYPES
 from tests.support.qt import user
 from tests.support.qt.graphs import ensure_drawn, pixel_at_time
 from tests.support.qt.user import choose, click, click_row, point
@@ -42,10 +40,11 @@ def click_time(window: MainWindow, at_s: float) -> None:
 
 
 async def click_event(window: MainWindow, number: int) -> None:
-    """Show all rows except periodic messages, then click an event's row, expanding its group if needed."""
+    """List the rows of an event's type, then click the event's row, expanding its group if needed."""
     timeline = window.panels.timeline
-    timeline.header.chips.choose(ALL_MESSAGES)
-    timeline.header.choose(EventFilter(hidden_types=frozenset(PERIODIC_TYPES)))
+    event = timeline.read(number)
+    assert event is not None
+    timeline.header.choose(EventFilter(types=frozenset({event.type})))
     await wait_for_timeline(window)
     while True:
         lines = [line for line in timeline.model.lines if not line.heading and not line.is_open]
