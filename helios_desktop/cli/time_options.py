@@ -108,13 +108,14 @@ _since: Final = click.option(
     "--since",
     metavar="T",
     type=instant,
-    help="Start time: 10:30 (the latest one), 2024-01-15T10:30:00+01:00, or 30m (ago, or before a recording's end).",
+    help="Start time: a time of day (the most recent 10:30), a timestamp (2024-01-15T10:30:00+01:00), or an age "
+    "(30m, counted back from now or from a recording's end).",
 )
 _until: Final = click.option(
     "--until",
     metavar="T",
     type=instant,
-    help="End time: like --since, or now. 11:00 means the first one after the start.",
+    help="End time: like --since, or now. A time of day means its first occurrence after the start.",
 )
 
 

@@ -41,7 +41,7 @@ async def test_failover_is_printed_and_exported(folder: Path, out: OutputStream)
     assert len(text.splitlines()) <= 50
 
     assert f"{new_leader} became leader" in (folder / "timeline.csv").read_text("utf-8")
-    for note in (f"Injected: {old_leader} stopped", f"Cleared faults: {old_leader} stopped"):
+    for note in (f"Injected: {old_leader} stopped", f"No longer injected: {old_leader} stopped"):
         assert text.count(note) == 1
         assert note in (folder / "timeline.csv").read_text("utf-8")
     assert "subscri" in (folder / "timeline.csv").read_text("utf-8")
@@ -70,7 +70,7 @@ async def test_leader_is_stopped_after_a_status(monkeypatch: pytest.MonkeyPatch,
 
     text = out.getvalue()
     assert len(re.findall(r":\d\d . Writes", text)) == 1
-    assert text.count("Injected: ") == text.count("Cleared faults: ") == 1
+    assert text.count("Injected: ") == text.count("No longer injected: ") == 1
 
 
 async def test_timeout_fails(monkeypatch: pytest.MonkeyPatch, out: OutputStream) -> None:

@@ -40,4 +40,4 @@ async def test_healing_notes_only_the_faults_in_effect() -> None:
 
     await inject(demo, monitor, [{"fault": "heal"}, {"fault": "thaw", "node": "node1"}])
 
-    assert [note.text for note in monitor.notes] == ["Cleared faults: node1 frozen; packet loss on all nodes"]
+    assert [note.text for note in monitor.notes] == ["No longer injected: node1 frozen; packet loss on all nodes"]

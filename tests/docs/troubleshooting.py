@@ -58,7 +58,7 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
         ),
     ),
     "No messages received": (
-        "If you are connected but see no data, check that the topic is enabled under *Subscriptions* in the top bar.",
+        "If you see no data, check that the topic is enabled in the *Subscriptions* row at the bottom of the window.",
         (
             Cause.REST_REFUSED,
             Cause.HUB_NOT_RUNNING,

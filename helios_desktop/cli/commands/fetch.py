@@ -61,7 +61,7 @@ class FetchOptions:
     "--until",
     metavar="T",
     type=time_options.instant,
-    help="End time, like --since (default: now). 11:00 means the first one after the start.",
+    help="End time, like --since (default: now). A time of day means its first occurrence after the start.",
 )
 @time_options.utc("Interpret times of day as UTC instead of local time.")
 @recorder_argument

@@ -489,8 +489,8 @@ async def _ask_credentials(
 
     if prompt is None:
         lacks_keyring = is_saved_user and not secrets.is_persistent
-        problem = "No keyring is reachable for the password of" if lacks_keyring else "No password for"
-        raise MissingLoginError(f"{problem} {username}, and no terminal to ask for it: {_PASSWORD_ADVICE}.")
+        cause = ": no keyring is available, and there is" if lacks_keyring else ", and"
+        raise MissingLoginError(f"No password for {username}{cause} no terminal to ask for it: {_PASSWORD_ADVICE}.")
     password = await prompt(Question(address, f"Password for {username} at {address}:"))
     if password is None:
         raise InvalidSourceError("No password entered, so nothing was sent.")

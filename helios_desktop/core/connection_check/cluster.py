@@ -87,6 +87,12 @@ class ClusterCheck:
         return bool(self.working) and len(self.working) + len(down) == len(self.results)
 
     @property
+    def is_answering(self) -> bool:
+        """Whether every server has accepted the login and sent a message, although its first status may be due."""
+        answers = (any(result.has_answered for result in results) for results in self.results.values())
+        return all(answers) and not self.failures
+
+    @property
     def should_monitor(self) -> bool:
         """Whether monitoring is worth starting, even if the test did not pass.
 

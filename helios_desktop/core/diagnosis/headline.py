@@ -1,6 +1,6 @@
 """Summarize the diagnosis rules' findings as the cluster's health level, headline and detail text."""
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from itertools import product
 from operator import attrgetter
 from typing import Final, NamedTuple
@@ -96,8 +96,9 @@ def summarize_health(context: RuleContext, findings: Sequence[Finding], votes: V
     writes = first.text if rule.scope is Scope.EFFECT else _writes_text(context, tolerance)
     if tolerance is None and is_quorum_at_risk(votes, context.members.values(), context.writes.writes):
         writes += " Failure tolerance may be 0."
-    details = _unresponsive_details(context, first) if first.cause == "silent" else ()
-    return Summary(first.level, first.headline, " ".join([*details, *causes, writes]))
+    gateways = _gateways_text(context, first) if first.cause == "silent" else ""
+    leader = "" if rule.scope is Scope.EFFECT else _leader_text(context, first)
+    return Summary(first.level, first.headline, " ".join(filter(None, (gateways, *causes, leader, writes))))
 
 
 def is_quorum_at_risk(votes: Votes | None, members: Collection[MemberHealth], writes: Writes) -> bool:
@@ -115,23 +116,23 @@ def is_quorum_at_risk(votes: Votes | None, members: Collection[MemberHealth], wr
     return votes.left <= votes.quorum and any(member.silence for member in members)
 
 
-def _unresponsive_details(context: RuleContext, silent: Finding) -> Iterator[str]:
-    """Yield extra sentences for the health detail, given the finding that some nodes are unresponsive (`silent`).
-
-    If the gateways of all these nodes still respond with errors, yield a sentence such as `Its gateway is up.` If one
-    of the nodes was the leader and has been replaced, yield a sentence such as `n2 took over.`
-    """
+def _gateways_text(context: RuleContext, silent: Finding) -> str:
+    """Return `Its gateway is up.` if the gateways of all unresponsive nodes still send errors, or else ""."""
     silences = (context.members[node].silence for node in silent.nodes)
     if all(silence is not None and silence.error for silence in silences):
-        yield "Their gateways are up." if len(silent.nodes) > 1 else "Its gateway is up."
+        return "Their gateways are up." if len(silent.nodes) > 1 else "Its gateway is up."
+    return ""
 
+
+def _leader_text(context: RuleContext, first: Finding) -> str:
+    """Return a sentence that names the leader during a fault, or "" if it is unknown or in the headline already."""
     leader = context.leadership.leader
+    if not leader or not context.leadership.exists or leader in first.nodes:
+        return ""
+
     former = next((span for span in reversed(context.state.leaderships) if span.leader != leader), None)
-    if not leader or former is None:
-        return
-    led_until_silence = (former.until_ns or 0) >= (silent.since_ns or 0)
-    if former.leader in silent.nodes and led_until_silence:
-        yield f"{leader} took over."
+    has_led = former is not None and former.leader in first.nodes and (former.until_ns or 0) >= (first.since_ns or 0)
+    return f"{leader} took over." if has_led and first.cause == "silent" else f"{leader} is leader."
 
 
 def _adds_to(finding: Finding, first: Finding) -> bool:

@@ -8,13 +8,20 @@ from typing import Final
 from PySide6.QtCore import QMessageLogContext, QtMsgType, qInstallMessageHandler
 from PySide6.QtGui import QGuiApplication
 
+_TIMEOUT_S: Final = 40
+"""Includes Qt's first import after an installation, on a busy machine."""
 _INVISIBLE_PLATFORMS: Final = ("offscreen", "minimal")
 
 
 def platform_problem() -> str:
     """Return why Qt cannot show a window and what to do, or "". Does not work in a frozen build."""
     command = [sys.executable, "-m", __name__]
-    probe = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)  # noqa: S603 - our own command
+    try:
+        probe = subprocess.run(  # noqa: S603 - our own command
+            command, capture_output=True, text=True, errors="replace", check=False, timeout=_TIMEOUT_S
+        )
+    except subprocess.TimeoutExpired:
+        return "The display does not respond. Check that it is running."
     last_line = probe.stdout.strip().rpartition("\n")[2]
     if probe.returncode:
         cause = last_line.rstrip(".") or f"exit code {probe.returncode}"

@@ -49,10 +49,14 @@ class AddressField(QPlainTextEdit):
 
     Tab moves the focus, and Enter adds a line. Ctrl+Enter, or Enter on an empty line, accepts the dialog. The field
     resizes to fit its lines, and handlers of `textChanged` already see the new height.
+
+    Attributes:
+        is_correcting: Whether a connection test has failed. Enter then accepts, and Shift+Enter adds a line.
     """
 
     def __init__(self) -> None:
         super().__init__()
+        self.is_correcting = False
         self.setProperty("kind", "field")
         self.setTabChangesFocus(True)
         self.setLineWrapMode(QPlainTextEdit.LineWrapMode.NoWrap)
@@ -73,9 +77,11 @@ class AddressField(QPlainTextEdit):
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Insert a newline on Enter. Propagate Ctrl+Enter, and Enter on an empty line, to the dialog."""
+        is_shifted = bool(event.modifiers() & Qt.KeyboardModifier.ShiftModifier)
+        is_submit = event.modifiers() & Qt.KeyboardModifier.ControlModifier or (self.is_correcting and not is_shifted)
         if event.key() not in _ENTER:
             super().keyPressEvent(event)
-        elif self.textCursor().block().text() and not event.modifiers() & Qt.KeyboardModifier.ControlModifier:
+        elif self.textCursor().block().text() and not is_submit:
             self.insertPlainText("\n")  # Qt would insert a line separator, not a new block
         else:
             event.setModifiers(Qt.KeyboardModifier.NoModifier)  # dialogs only handle Enter without modifiers

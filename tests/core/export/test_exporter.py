@@ -16,13 +16,14 @@ import pytest
 from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.exporter import ExportRequest, write_export
 from helios_desktop.core.export.formats import Format
+from helios_desktop.core.export.markdown import markdown_line
 from helios_desktop.core.journal.search import BATCH
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError, check_writable
 from helios_desktop.core.system.files import DATABASE_SUFFIXES, LOCK_SUFFIX, WriterLock
-from helios_desktop.core.timeline.row import Query
+from helios_desktop.core.timeline.row import Query, Row, RowKind
 from tests.support.cancelling import cancelled_if
 from tests.support.files import names_in
 from tests.support.journals import NS, START_NS, events_from, frame, make_live_update, write_journal
@@ -311,3 +312,10 @@ def test_damage_during_export_names_the_recording(recording: Path, tmp_path: Pat
     with pytest.raises(ExportError, match=r"a\.helios is damaged"):
         write(tmp_path / "events.jsonl", EventSource(recording), Format.EVENTS)
     assert not (tmp_path / "events.jsonl").exists()
+
+
+@pytest.mark.parametrize("reference", ["#12", "GH-7", "gh-7", "etcd-io/etcd#12"])
+def test_issue_references_are_not_linked(reference: str) -> None:
+    row = Row(key="", at_ns=0, kind=RowKind.ERRORS, type="error", subject=f"see {reference} (high-7)")
+
+    assert f"| see `{reference}` (high-7) |" in markdown_line(row, None)

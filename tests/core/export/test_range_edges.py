@@ -161,7 +161,7 @@ def test_report_describes_incidents_of_both_runs(failing_runs: Path) -> None:
     assert event_row_texts(page)[:3] == [
         "08:00:02 node2 was down. End not recorded. · unknown · > 3 s",
         "08:00:02 node2 reported an error: Failed to retrieve cluster status",
-        "08:00:06 No data. Nothing was recorded: the cluster was not being monitored. · 08:00:50 · 44 s",
+        "08:00:06 No data. The cluster was not being monitored. · 08:00:50 · 44 s",
     ]
     symbols = [symbol.attributes["class"] for symbol in section(page, "What happened").all("svg")]
     assert symbols[:3] == ["sign lost", "sign back", "sign gap"]

@@ -97,7 +97,7 @@ def test_summary_of_messages(text: str, expected: str) -> None:
             "no connection for 12\xa0s, no messages missed",
         ),
         ("gap", Gap("node1", "lost", 0, NS), "at least 1 message dropped within 1\xa0s"),
-        ("gap", Gap("node1", "topic_off", 0, NS, Topic.LATENCY), "latency was turned off for 1\xa0s"),
+        ("gap", Gap("node1", "topic_off", 0, NS, Topic.LATENCY), "the Latency subscription was turned off for 1\xa0s"),
         ("leader_change", LeaderChange(None, "node1", 5), "node1 is leader, term 5"),
         ("leader_change", LeaderChange("node1", "node2", 6), "node1 → node2, term 6"),
         (

@@ -174,7 +174,7 @@ async def test_damaged_history_is_reported_without_fallback(
     if was_replaced:
         await record(damaged_path)
         assert await run(["info", "prod"], {}) == 0
-        assert re.search(r"not read: .*profile-p-damaged-\w+.journal is damaged", capsys.readouterr().err)
+        assert re.search(r"skipped: .*profile-p-damaged-\w+.journal is damaged", capsys.readouterr().err)
     else:
         with pytest.raises(CommandError, match=r"history of prod cannot be read\. \S+profile-p.journal is damaged"):
             await run(["info", "prod"], {})
@@ -254,7 +254,7 @@ async def test_unidentified_journal_fails_only_if_maybe_latest(
     os.utime(other, (NOW_S + later_s, NOW_S + later_s))
     if is_read:
         assert history_of(name) == path
-        assert f"not read: {other} is damaged" in capsys.readouterr().err
+        assert f"skipped: {other} is damaged" in capsys.readouterr().err
     else:
         with pytest.raises(CommandError, match=re.escape(f"This may be the history of {name}: {other} is damaged")):
             history_of(name)
@@ -273,7 +273,7 @@ async def test_command_mentions_only_relevant_older_history(journals: Path, caps
     assert history_of("localhost:1", UTC) == latest
     reading, skipped_line = capsys.readouterr().err.splitlines()
     assert "reading the history of localhost:1, recorded until 2027-01-15" in reading
-    assert "not read: a real history until 2027-01-14" in skipped_line
+    assert "skipped: a real history, recorded until 2027-01-14" in skipped_line
     assert skipped_line.endswith(str(older))
 
 

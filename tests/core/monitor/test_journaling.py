@@ -90,8 +90,8 @@ def test_old_demo_journals_without_notes_are_deleted(tmp_path: Path) -> None:
     for number, path in enumerate(paths):
         open_journal(path).close()
         os.utime(path, (number, number))
-    add_note(paths[0], new_note("keep this", 1_000, 5))
-    add_note(paths[1], new_note("Injected: node1 stopped", 1_000, 5))
+    add_note(paths[0], new_note("Injected: node1 stopped. Keep this", 1_000, 5))
+    add_note(paths[1], new_note("Injected: node1 stopped", 0, 5))
     for path in paths[:2]:
         os.utime(path, (0, 0))
     remove_old_demos(tmp_path)

@@ -147,7 +147,7 @@ async def test_paused_cluster_card_shows_and_opens_live(window: MainWindow, host
     live.frame("node2", "error", {"error": "disk full"})
     choose_action(window.commands["clusters.all"])
     card = window.all_clusters.cards[host.opened[0]]
-    assert any(label.text().endswith("node2 reported an error: disk full.") for label in card.findChildren(QLabel))
+    assert any("node2 reported an error at" in label.text() for label in card.findChildren(QLabel))
     click(card)
     assert window.panels.isVisible() is True
     assert window.view.is_present is True

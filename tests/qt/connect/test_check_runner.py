@@ -126,9 +126,8 @@ async def test_connect_lists_failed_addresses(driver: DialogDriver) -> None:
     await driver.finish_check()
     assert "localhost:2" in driver.test.verdict.detail.text()
     assert "localhost:3" in driver.test.verdict.detail.text()
-    assert driver.dialog.accept_button.text() == "Connect anyway"
 
-    user.click(driver.dialog.accept_button)
+    user.click(driver.dialog.anyway_button)
     assert driver.dialog.answer is not None
 
 
@@ -177,9 +176,16 @@ async def test_connect_anyway_during_outage(driver: DialogDriver) -> None:
     driver.report(0, CheckStep.ADDRESS, Failure(Cause.REFUSED))
     await driver.finish_check()
     assert driver.dialog.isVisible() is True
-    assert driver.dialog.accept_button.text() == "Connect anyway"
 
-    driver.dialog.accept()
+    # Enter repeats the test.
+    user.press(driver.form.address, "Return")
+    assert driver.test.is_running
+    driver.report(0, CheckStep.ADDRESS, Failure(Cause.REFUSED))
+    await driver.finish_check()
+    assert not driver.test.summary.steps, "the verdict already says that the port is closed"
+
+    assert driver.dialog.anyway_button.text() == "Connect anyway"
+    user.click(driver.dialog.anyway_button)
     assert driver.dialog.answer is not None
 
 

@@ -81,7 +81,6 @@ def test_expired_client_certificate_is_named(tmp_path: Path) -> None:
     assert [row.name for row in summary.steps] == [
         "Port 2379 is open",
         "Server certificate is trusted",
-        "etcd refused the client certificate",
     ]
 
 

@@ -24,6 +24,7 @@ from helios_system.tasks import Tasks
 from tests.support.qt import user
 from tests.support.qt.connection_checks import pass_all
 from tests.support.qt.fakes import FakeHost
+from tests.support.spec_server import spec_server
 from tests.support.systems import HOME, NO_SUCH_FILE
 from tests.support.waiting import until
 
@@ -456,12 +457,13 @@ def test_remember_label_without_keyring(driver: DialogDriver, host: FakeHost) ->
     assert "this session only" in driver.form.keep.toolTip()
 
 
-async def test_failed_test_keeps_width(qtbot: QtBot, host: FakeHost) -> None:
+async def test_failed_test_keeps_width_and_gives_height_back(qtbot: QtBot, host: FakeHost) -> None:
     window = QWidget()
     qtbot.addWidget(window)
     dialog = ConnectDialog(host.saved_clusters, window, Tasks())
     dialog.show()
     width = dialog.width()
+    height = dialog.height()
 
     with socket.socket() as closed_port:
         closed_port.bind(("127.0.0.1", 0))
@@ -474,6 +476,32 @@ async def test_failed_test_keeps_width(qtbot: QtBot, host: FakeHost) -> None:
     verdict = dialog.test.verdict
     await until(lambda: verdict.visibleRegion().boundingRect() == verdict.rect())
     assert dialog.width() == width
+    assert dialog.height() > height
+
+    user.fill(dialog.form.address, "127.0.0.1:8080")
+    await until(lambda: dialog.height() == height)
+
+
+async def test_connect_does_not_wait_for_a_status(
+    qtbot: QtBot, host: FakeHost, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    window = QWidget()
+    qtbot.addWidget(window)
+    tasks = Tasks()
+    dialog = ConnectDialog(host.saved_clusters, window, tasks)
+    dialog.show()
+
+    async with spec_server() as server:
+        server.has_login = False
+        monkeypatch.setattr(server, "_message", lambda _type, **_fields: '{"type": "pong"}')
+        user.fill(dialog.form.address, server.url)
+        user.click(dialog.accept_button)
+        check = dialog.test.check
+        await until(lambda: dialog.answer is not None)
+        await tasks.wait()
+
+    assert check is not None
+    assert not check.working
 
 
 async def test_wrapped_labels_are_not_clipped(driver: DialogDriver) -> None:

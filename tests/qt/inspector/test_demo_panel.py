@@ -102,7 +102,7 @@ async def test_only_the_toggled_fault_is_noted(
 
     assert [" ".join(note.text.split()) for note in live.monitor.notes] == [
         f"Injected: {fault}",
-        f"Cleared faults: {fault}",
+        f"No longer injected: {fault}",
     ]
 
 

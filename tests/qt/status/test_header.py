@@ -461,20 +461,18 @@ def test_production_badge_is_filled(header: Header, view: ViewContext, colour: s
     assert background_of(header, header.badge) == fill
 
 
-def test_warning_yields_to_explanation_of_fault(header: Header, view: ViewContext, live: FakeCluster) -> None:
-    """If only one of them fits, the warning is shown only while the cluster has no fault."""
+def test_warning_never_displaces_explanation(header: Header, view: ViewContext, live: FakeCluster) -> None:
     live.wait(1)
     live.frame("node2", "error", {"error": "The disk is nearly full, so the next snapshot may fail"})
     header.resize(640, header.height())
     show(view, live.monitor)
-    assert header.heading.warning.isVisible()
-    assert not header.heading.sentence.isVisible()
+    QApplication.sendPostedEvents()
 
-    advance(live, 20, "node3")
-    header.refresh()
-    assert header.headline.warning
-    assert not header.heading.warning.isVisible()
-    assert header.heading.sentence.isVisible()
+    heading = header.heading
+    assert heading.warning.text().startswith("node2 reported an error at 22:13:21: The disk")
+    assert heading.warning.is_cut
+    assert heading.sentence.isVisible()
+    assert not heading.sentence.is_cut
 
 
 def test_recent_connection_loss_waits_for_status(header: Header, view: ViewContext, live: FakeCluster) -> None:

@@ -621,3 +621,41 @@ async def test_markdown_is_about_the_chosen_spike(qtbot: QtBot, tmp_path: Path) 
     await save(dialog, tmp_path / "ticket.md")
 
     assert (tmp_path / "ticket.md").read_text("utf-8").startswith("# Latency spike: 80")
+
+
+@pytest.mark.parametrize(
+    ("typed", "name"),
+    [("outage", "outage.md"), ("prod-10.0.0.5", "prod-10.0.0.5.md"), ("a.CSV", "a.CSV"), ("a.log", "a.log")],
+)
+async def test_bare_name_is_completed(
+    qtbot: QtBot, monitor: Monitor, settings: QSettings, tmp_path: Path, typed: str, name: str
+) -> None:
+    folder = tmp_path / "exports"
+    folder.mkdir()
+    settings.setValue("export/folder", str(folder))
+    dialog = open_dialog(qtbot, monitor, settings=settings)
+    user.click(dialog.formats.buttons[Format.MARKDOWN.value])
+
+    await save(dialog, Path(typed))
+
+    assert names_in(folder) == [name]
+    assert str(folder / name) in dialog.message.text()
+
+
+@posix_files
+@pytest.mark.parametrize("suffix", [".csv", ".html", ".helios"])
+@pytest.mark.parametrize(
+    ("name", "error"),
+    [("pipe", "it is a device or a pipe"), ("missing/a", "the folder does not exist"), ("x" * 300, "too long")],
+    ids=["pipe", "missing", "long"],
+)
+async def test_all_formats_check_the_path_alike(
+    qtbot: QtBot, replay: Replay, tmp_path: Path, suffix: str, name: str, error: str
+) -> None:
+    os.mkfifo(tmp_path / f"pipe{suffix}")
+    dialog = open_dialog(qtbot, replay, Query())
+
+    await save(dialog, tmp_path / f"{name}{suffix}")
+
+    assert dialog.message.text().startswith(f"Cannot write {tmp_path / name}{suffix}")
+    assert error in dialog.message.text()

@@ -7,6 +7,7 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.projection.checkpoint_recovery import restore_foreign
 from helios_desktop.core.sources.net.failures import explain
+from helios_desktop.core.text.formatting import TimeStyle
 from helios_desktop.qt.wording.connection_text import (
     connection_summary,
     display_level,
@@ -138,7 +139,10 @@ def test_early_error_warns_even_if_status_is_off(fake: FakeCluster) -> None:
     fake.phase("node1", Phase.LIVE)
     fake.sent_subscribe("node1", frozenset({Topic.LATENCY}))
     fake.frame("node1", "error", {"error": "disk full"})
-    assert warning_text(fake.monitor.state, fake.now_ns) == "node1 reported an error: disk full."
+    assert (
+        warning_text(fake.monitor.state, fake.now_ns, TimeStyle.UTC)
+        == "node1 reported an error at 22:13:20: disk full."
+    )
 
 
 def test_amber_only_if_all_gateways_fail_or_are_silent(fake: FakeCluster) -> None:

@@ -139,4 +139,4 @@ def _outage_note(outage: Outage, incident: Incident) -> str:
         return "The graph counts writes that were committed but not yet applied."
     if not outage.is_leaderless or outage.had_leader:
         return ""
-    return "The cluster had no leader." if outage.has_minimum else "The election's duration is unknown."
+    return "The cluster had no leader." if outage.has_minimum else "The election's exact duration is unknown."

@@ -49,7 +49,7 @@ class Adviser:
         """Return a user-facing note on what the monitor cannot observe in this cluster, or "" if nothing is missing.
 
         If servers do not report on their peers, an unmonitored member can fail unnoticed. The base implementation lists
-        such members, as in "Not monitored: n3. These gateways do not report peer health, …".
+        such members, as in "Not monitored: n3. No connected gateway reports on its peers, …".
         """
         if evidence.has_peer_reports:
             return ""
@@ -58,7 +58,7 @@ class Adviser:
         if not unwatched or None in named:
             return ""
         return (
-            f"Not monitored: {members_text(unwatched)}. These gateways do not report peer health, "
+            f"Not monitored: {members_text(unwatched)}. No connected gateway reports on its peers, "
             "so an unmonitored node can fail undetected."
         )
 

@@ -141,7 +141,7 @@ RULE = Rule(
         ),
         Step(
             "Do not replace a member unless the comparison recommends it.",
-            "It recommends that only if a second comparison confirms that the member differs from the majority.",
+            "It does so only after a second comparison confirms that the member differs from the majority.",
             link=procedures.REPAIR_DATA,
         ),
         Step("Finally, disarm the alarm, if there is one."),

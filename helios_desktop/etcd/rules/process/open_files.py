@@ -24,7 +24,7 @@ _FAR_PERCENT: Final = 70
 def limit_text(name: str, latest: Measurement) -> str:
     """Return a message if a member has no file descriptors left for new clients, otherwise "".
 
-    For example: "node1 has 900 of 1,024 open files, and the last 150 are not for clients."
+    For example: "node1 has 900 of 1,024 open files, and etcd reserves the last 150 for storage and peers."
 
     Args:
         name: The subject of the sentence: the member's name, or a pronoun such as "It".
@@ -32,7 +32,9 @@ def limit_text(name: str, latest: Measurement) -> str:
     """
     if not latest.is_at_file_limit:
         return ""
-    return f"{name} has {_counts(latest)} open files, and the last {RESERVED_FILES} are not for clients."
+    return (
+        f"{name} has {_counts(latest)} open files, and etcd reserves the last {RESERVED_FILES} for storage and peers."
+    )
 
 
 def _counts(latest: Measurement) -> str:

@@ -11,7 +11,7 @@ from tests.support.reducer_driver import NS, START_S, STOPPED, THREE, ReducerDri
 
 def test_running_node_lost_by_leader_is_partitioned() -> None:
     health = report(monitored_driver(*THREE), lost=("node3",))
-    assert health.text == "node3 is partitioned. Writes work on node1 and node2. Failure tolerance: 0."
+    assert health.text == "node3 is partitioned. node1 is leader. Writes work on node1 and node2. Failure tolerance: 0."
     assert health.level == Health.DEGRADED
     assert health.tolerance == 0
 

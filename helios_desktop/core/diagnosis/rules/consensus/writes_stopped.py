@@ -38,7 +38,7 @@ RULE = Rule(
     advice=(
         Step(
             "Check the disks of all members.",
-            "An entry counts only once a majority has written it.",
+            "An entry is not committed until a majority has written it.",
             ON_HOST + "iostat -x 1",
         ),
         Step("Check the network between the members,", "also with large packets."),

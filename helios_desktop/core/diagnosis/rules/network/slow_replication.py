@@ -59,7 +59,7 @@ RULE = Rule(
     label="Slow",
     active="replication is {probably}slow {where} ({detail})",
     resolved="replication was {probably}slow {where}{duration} ({detail})",
-    why="a slow disk or network delays a member's traffic",
+    why="the cause is a slow disk or a slow network",
     advice=(
         Step(
             "Measure latency and packet loss between {ends}.",
