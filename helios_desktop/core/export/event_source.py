@@ -11,6 +11,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from msgspec.structs import replace
+
 from helios_desktop.core.journal.files import open_reader, reading
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event
@@ -126,6 +128,9 @@ class SourceReader:
 
     def count_by_kind(self, query: Query) -> Counter[RowKind]:
         """Count the rows matching a query, grouped by kind."""
+        if query.is_messages:
+            of_kind = {kind: replace(query, kinds=frozenset({kind})) for kind in query.listed_kinds}
+            return Counter({kind: self.timeline.count_messages(part) for kind, part in of_kind.items()})
         if query.keys is None:
             return self.timeline.counts(query.filter, query.listed_kinds)
         return Counter(row.kind for row in self.timeline.oldest(query, len(query.keys)))

@@ -32,7 +32,14 @@ class Cursor:
         region: The pixels that `paint` covers. Titles and legends are excluded, because they are slow to repaint.
     """
 
-    def __init__(self, drawn: Sequence[GraphLayout] = (), lanes_px: int = 0, at_ns: EpochNs | None = None) -> None:
+    def __init__(
+        self,
+        drawn: Sequence[GraphLayout] = (),
+        lanes_px: int = 0,
+        at_ns: EpochNs | None = None,
+        *,
+        has_dots: bool = True,
+    ) -> None:
         self.dots: list[Dot] = []
         self.region = QRegion()
         self.x = 0
@@ -46,7 +53,8 @@ class Cursor:
         self._strokes.append(QRect(self.x, 0, 1, lanes_px))
         for layout in drawn:
             self._strokes.append(QRect(self.x, round(layout.area.top()), 1, round(layout.area.height())))
-            self.dots += _dots(layout, at_ns)
+            if has_dots:
+                self.dots += _dots(layout, at_ns)
 
         # The margins cover antialiasing and fractional screen scales.
         for stroke in self._strokes:

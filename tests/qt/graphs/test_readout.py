@@ -84,6 +84,17 @@ def test_click_shows_cards_values_in_legend(panel: GraphsPanel, live: FakeCluste
     assert values.items() <= {name: value for name, value, *_rest in legend(panel)}.items()
 
 
+def test_closest_line_has_its_nearest_sample(panel: GraphsPanel, live: FakeCluster) -> None:
+    for node, p99_ms in ("node3", 2), ("node2", 3), ("node3", 66), ("node2", 3):
+        live.now_s += 1
+        report_peers(live, {node: p99_ms})
+    panel.range.select(START_S + 39, START_S + 44)
+
+    hover(panel, pixel_at_time(panel, START_S + 42.3, round(ensure_drawn(panel).drawn[0].area.top()) + 1))
+
+    assert card_rows(panel)["node3"] == "66 ms"
+
+
 def test_samples_of_one_batch_are_shown_together(panel: GraphsPanel, live: FakeCluster) -> None:
     live.now_s += 1
     report_peers(live, {"node2": 70})

@@ -2,6 +2,7 @@
 
 import pytest
 from PySide6.QtCore import QPoint, QRect, Qt
+from PySide6.QtTest import QSignalSpy
 from PySide6.QtWidgets import QApplication, QWidget
 
 from helios_desktop.core.timeline.row import Row
@@ -11,6 +12,7 @@ from tests.support.fakes import FakeCluster
 from tests.support.qt import user
 from tests.support.qt.fakes import show
 from tests.support.qt.steps import wait_for_timeline
+from tests.support.waiting import until
 
 
 @pytest.fixture
@@ -61,7 +63,33 @@ async def test_messages_are_ungrouped_and_name_their_sender(window: MainWindow, 
     assert [row.type for row in await listed(window, "node:node1")] == ["peer_change", "status"]
     assert window.panels.timeline.header.message.text() == "2 matches"
     assert not await listed(window, "node:node4")
-    assert [row.nodes for row in await listed(window, "pong")] == [("node2",)]
+    assert [row.nodes for row in await listed(window, "pon")] == [("node2",)]
+
+
+async def test_filtered_export_has_the_listed_messages(window: MainWindow, live: FakeCluster) -> None:
+    live.frame("node1", "peer_change", {"event_type": "added", "peer_id": "node4"})
+    click_tab(window, 1)
+    rows = await listed(window, "node:node1")
+
+    dialog = window.panels.timeline.open_export()
+    assert dialog is not None
+    await until(dialog.size_note.text)
+
+    assert dialog.size_note.text().startswith(f"{len(rows)} rows")
+    assert "node4 was added" in dialog.preview.toPlainText()
+    dialog.reject()
+
+
+async def test_enter_presses_a_corner_button(window: MainWindow) -> None:
+    timeline = window.panels.timeline
+    requests = QSignalSpy(timeline.new_incident_requested)
+    window.panels.show_alert_counts(unseen=3, elsewhere=0)
+    timeline.rows.setCurrentIndex(timeline.model.index(0))
+    timeline.rows.corner.unseen_button.setFocus()
+
+    user.press(window, "Return")
+
+    assert requests.count() == 1
 
 
 async def test_consecutive_uptimes_differ(window: MainWindow, live: FakeCluster) -> None:
