@@ -72,7 +72,7 @@ def command(
 
     def declare(callback: Callback) -> click.Command:
         declared = click.command(name, SectionedCommand)(callback)
-        connects = any(_section_of(option) == "Login" for option in declared.params)
+        connects = any("--user" in option.opts for option in declared.params)
         unused_codes = set() if connects else set(_CONNECTION_CODES)
         if not reports_health:
             unused_codes.update(_HEALTH_CODES)

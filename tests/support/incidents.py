@@ -8,7 +8,9 @@ from helios_desktop.core.diagnosis.incidents.advice import steps
 from helios_desktop.core.diagnosis.incidents.rows import with_title
 from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.diagnosis.rules.rule import Step
-from helios_desktop.core.model.incident import Fault, Incident
+from helios_desktop.core.model.fault import Fault
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.text.sentences import as_sentence
 from helios_protocol.timestamps import NS
 
 
@@ -31,3 +33,8 @@ def incident_of(
 def steps_for(cause: str, nodes: Sequence[str], state: ClusterState, over_ns: int | None = None) -> list[Step]:
     incident = incident_of(cause=cause, nodes=tuple(nodes), since_ns=3_690 * NS)
     return steps(incident, state, str, over_ns)
+
+
+def stored_sentence(incident: Incident) -> str:
+    """Return the line that is stored with an incident, as a sentence with no-break spaces."""
+    return as_sentence(incident.title.line or incident.episode_text(), *incident.names)

@@ -1,5 +1,6 @@
 """A `ReducerDriver` fed with the example messages from the Helios protocol docs."""
 
+from collections.abc import Iterable
 from typing import Any
 
 from helios_desktop.core.model.observation import Cause, Observation, Phase
@@ -8,6 +9,8 @@ from tests.support.reducer_driver import NS, ReducerDriver
 from tests.support.spec_server import EXAMPLES, latency_example
 
 GATEWAY = "gateway:8080"
+CALM = [2.5] * 5
+"""Average latencies in milliseconds that establish a baseline."""
 
 
 class SpecDriver(ReducerDriver):
@@ -32,6 +35,33 @@ class SpecDriver(ReducerDriver):
         series = self.series.get(SeriesKey("rpc_range", rpc, stat))
         assert series is not None
         return series
+
+
+def send_latency(driver: SpecDriver, average_ms: float, count: int = 100) -> None:
+    stats = {"count": count, "avg_value_ms": average_ms, "min_value_ms": 0.1, "max_value_ms": 2_000}
+    driver.frame(GATEWAY, "latency", {"aggregated": {"append_entries": stats}})
+    driver.run(5)
+
+
+def send_latencies(averages_ms: Iterable[float], calls: int = 0) -> SpecDriver:
+    """Send each average latency, advancing the call count by `calls` each time, and return the driver."""
+    driver = SpecDriver()
+    for number, average_ms in enumerate(averages_ms):
+        send_latency(driver, average_ms, 100 + calls * number)
+    return driver
+
+
+def headlines_while_writing(driver: SpecDriver, commits: Iterable[int]) -> list[str]:
+    """Send a status with each number of new commits, and return the headline of every second."""
+    headlines = []
+    for count in commits:
+        index = driver.data["commit_index"] + count
+        driver.data |= {"commit_index": index, "last_applied": index}
+        driver.frame(GATEWAY, "status", driver.data)
+        for _second in range(5):
+            driver.wait(1)
+            headlines.append(driver.state.health.headline)
+    return headlines
 
 
 def spike_story() -> list[Observation]:

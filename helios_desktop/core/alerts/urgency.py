@@ -8,7 +8,8 @@ from helios_desktop.core.diagnosis.incidents.faults import FOR_S, covered_ns, is
 from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.diagnosis.rules.rule import HEALTH, Scope
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import FindingSpan, Incident
+from helios_desktop.core.model.fault import FindingSpan
+from helios_desktop.core.model.incident import Incident
 from helios_protocol.timestamps import NS, EpochNs
 
 SLOW_FOR_S: Final = 60

@@ -14,6 +14,7 @@ from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.rule import Scope
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.fault import Fault
 from helios_desktop.core.model.health import (
     AVAILABLE,
     ClusterHealth,
@@ -23,7 +24,7 @@ from helios_desktop.core.model.health import (
     Reachability,
     Writes,
 )
-from helios_desktop.core.model.incident import Fault, Incident, Votes
+from helios_desktop.core.model.incident import Incident, Votes
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 from helios_desktop.core.sources.net.failures import explain
@@ -349,26 +350,14 @@ def _without_problem(context: RuleContext, tolerance: int | None) -> Summary:
 
     unresolved = next((incident for incident in state.open_incidents if _may_be_ongoing(incident, context)), None)
     coverage = _coverage_text(context, unknown_members)
-    is_connected = all(observer.connection.phase in RECEIVING for observer in evidence.valid_observers.values())
-    is_writing = is_connected and context.writes.writes is Writes.WORKING and is_advancing(evidence)
-    if coverage and is_writing and unresolved is None:
+    if coverage and unresolved is None and _is_writing(context):
         detail = f"{_leader_phrase(context)}. {context.writes.text} {coverage}"
         return Summary(Health.UNKNOWN, AVAILABLE, detail, is_partial=True, is_available=True)
     if not leadership.exists:
         return _without_leader(context, coverage)
 
-    leader = "There is a leader." if leadership.leader is None else f"{leadership.leader} is leader."
-    if not unknown_members:
-        warning = max((_client_access_warning(evidence, node) for node in context.members), default="")
-        if warning:
-            return Summary(Health.UNKNOWN, "Unknown", f"{leader} {warning} {context.writes.text}")
-        if unresolved is not None:
-            text = f"Possibly ongoing: {incident_row(unresolved, context.now_ns, is_open=True).sentence}"
-            return Summary(Health.UNKNOWN, "Unknown", f"{leader} {text}")
-        if not evidence.is_partial:
-            if context.writes.writes is Writes.UNKNOWN:
-                return Summary(Health.UNKNOWN, "Unknown", f"{leader} {context.writes.text}")
-            return Summary(Health.HEALTHY, "Healthy", f"{leader} {_writes_text(context, tolerance)}")
+    if not unknown_members and (summary := _with_all_reachable(context, unresolved, tolerance)):
+        return summary
 
     sentences = [
         "" if coverage else _unknown_members_text(unknown_members, evidence, leadership.term),
@@ -377,6 +366,29 @@ def _without_problem(context: RuleContext, tolerance: int | None) -> Summary:
         _PARTIAL_LIST if evidence.is_partial else "",
     ]
     return Summary(Health.UNKNOWN, _leader_phrase(context), " ".join(filter(None, sentences)), is_partial=True)
+
+
+def _is_writing(context: RuleContext) -> bool:
+    """Return whether the monitored nodes are connected and commit steadily."""
+    is_connected = all(observer.connection.phase in RECEIVING for observer in context.evidence.valid_observers.values())
+    return is_connected and context.writes.writes is Writes.WORKING and is_advancing(context.evidence)
+
+
+def _with_all_reachable(context: RuleContext, unresolved: Incident | None, tolerance: int | None) -> Summary | None:
+    """Summarize a cluster with a leader and no unknown member. Return None if the member list may be incomplete."""
+    name = context.leadership.leader
+    leader = "There is a leader." if name is None else f"{name} is leader."
+    if warning := max((_client_access_warning(context.evidence, node) for node in context.members), default=""):
+        return Summary(Health.UNKNOWN, "Unknown", f"{leader} {warning} {context.writes.text}")
+    if unresolved is not None:
+        text = f"Possibly ongoing: {incident_row(unresolved, context.now_ns, is_open=True).sentence}"
+        return Summary(Health.UNKNOWN, "Unknown", f"{leader} {text}")
+
+    if context.evidence.is_partial:
+        return None
+    if context.writes.writes is Writes.UNKNOWN:
+        return Summary(Health.UNKNOWN, "Unknown", f"{leader} {context.writes.text}")
+    return Summary(Health.HEALTHY, "Healthy", f"{leader} {_writes_text(context, tolerance)}")
 
 
 def _leader_phrase(context: RuleContext) -> str:

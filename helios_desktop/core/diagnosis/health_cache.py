@@ -44,27 +44,35 @@ def is_cacheable(state: ClusterState, evidence: Evidence) -> bool:
     The cluster must have no current or recent problems, and no condition that could change the result merely because
     time passes.
     """
-    health = state.health
-    has_recent_problems = state.open_incidents or state.recent_findings or state.changes or state.data_losses
-    if health.findings or has_recent_problems or state.writes.slow_ns or health.leader is None:
+    leader = state.health.leader
+    if leader is None or _has_recent_problems(state) or not _are_writes_steady(state):
         return False
-    if state.outages and not state.outages[-1].ended_ns:
-        return False
-    if health.level is not Health.HEALTHY and not health.is_partial:
-        return False
-    if health.is_partial and health.writes is Writes.WORKING and not health.is_available:
-        return False  # routine statuses can make it available
 
-    is_long_idle = health.writes is Writes.IDLE and idle_ns(state) > MAX_GAP_NS + ELECTION_NS
-    are_writes_steady = health.writes is Writes.WORKING or (is_long_idle and state.writes.highest is not None)
     settled_ns = state.now_ns - ELECTION_NS
     return (
-        are_writes_steady
-        and len(evidence.valid_observers) == len(state.observers)
+        len(evidence.valid_observers) == len(state.observers)
         and len(evidence.voters) == len(state.members)  # a learner is soon due for promotion
         and all(spans[-1].since_ns < settled_ns for spans in state.role_spans.values())
-        and all(contact.silent_ns < BLOCKED_NS for contact in evidence.contacts(health.leader).values())
+        and all(contact.silent_ns < BLOCKED_NS for contact in evidence.contacts(leader).values())
     )
+
+
+def _has_recent_problems(state: ClusterState) -> bool:
+    health = state.health
+    if health.level is not Health.HEALTHY and not health.is_partial:
+        return True
+    if state.outages and not state.outages[-1].ended_ns:
+        return True
+    problems = health.findings, state.open_incidents, state.recent_findings, state.changes, state.data_losses
+    return any(problems) or bool(state.writes.slow_ns)
+
+
+def _are_writes_steady(state: ClusterState) -> bool:
+    health = state.health
+    if health.writes is Writes.WORKING:
+        return health.is_available or not health.is_partial  # otherwise, routine statuses can make it available
+    is_long_idle = health.writes is Writes.IDLE and idle_ns(state) > MAX_GAP_NS + ELECTION_NS
+    return is_long_idle and state.writes.highest is not None
 
 
 def after_message(state: ClusterState, before: ObserverState, after: ObserverState) -> ClusterState:

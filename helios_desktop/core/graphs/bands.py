@@ -8,8 +8,8 @@ from helios_desktop.core.cluster.ingest.subscriptions import off_spans
 from helios_desktop.core.cluster.state import STALE_AFTER_NS
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.model.health import Writes
-from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
+from helios_desktop.core.model.outage import Outage
 from helios_desktop.core.model.times import RangeNs
 from helios_protocol.timestamps import EpochNs
 from helios_protocol.topics import Topic
@@ -38,7 +38,11 @@ class Band(NamedTuple):
             return ""
         if not (outage.is_lasting or outage.has_minimum):
             return f"writes may have paused{outage.for_text}"
-        what = "writes probably stopped" if outage.is_probable else outage.label + ("" if outage.is_proved else " seen")
+        what = (
+            "writes probably stopped"
+            if outage.is_probable
+            else outage_label(outage) + ("" if outage.is_proved else " seen")
+        )
         # Omit an ongoing outage's duration: graphs refresh less often than panels, so the two would disagree.
         return what if outage.ended_ns is None else what + outage.for_text
 
@@ -92,3 +96,12 @@ def _outage_band(outage: Outage, first_ns: int, last_ns: int, is_stopped: bool) 
     proved_ns = max(outage.began_ns.latest, first_ns), proved_until_ns
     is_red = outage.is_harmful and proved_ns[0] <= proved_ns[1]
     return Band(max(outage.began_ns.earliest, first_ns), end_ns, outage, proved_ns if is_red else None)
+
+
+def outage_label(outage: Outage) -> str:
+    """Return `no leader`, `no writes`, `writes refused` or `writes stuck`."""
+    if outage.is_refused:
+        return "writes refused"
+    if outage.is_unapplied and not outage.is_leaderless:
+        return "writes stuck"
+    return "no leader" if outage.is_leaderless and not outage.had_leader else "no writes"

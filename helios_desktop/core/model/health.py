@@ -12,7 +12,8 @@ from typing import Final, Self
 from msgspec import Struct
 
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Clue, Votes
+from helios_desktop.core.model.fault import Clue
+from helios_desktop.core.model.incident import Votes
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.times import RangeNs

@@ -5,10 +5,11 @@ from collections.abc import Iterable
 from operator import attrgetter
 from typing import NamedTuple
 
+from helios_desktop.core.diagnosis.incidents.title import cause_label
 from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.diagnosis.rules.rule import HEALTH
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import nodes_of
+from helios_desktop.core.model.fault import nodes_of
 from helios_desktop.core.model.times import RangeS, without
 from helios_desktop.core.timeline.historical_health import is_fault_or_outage
 from helios_desktop.core.timeline.row import Row
@@ -108,7 +109,7 @@ def _label(row: Row) -> str:
     if fault is None:
         return "no writes"
     if fault.cause not in RULES:
-        return fault.cause_text
+        return cause_label(fault)
     label = RULES[fault.cause].label
     word = label[:1].lower() + label[1:]
     return f"probably {word}" if fault.is_probable else word

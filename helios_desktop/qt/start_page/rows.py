@@ -14,7 +14,7 @@ from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.journal.paths import SUFFIX
-from helios_desktop.core.model.health import AVAILABLE, Health
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.journal_kind import JournalKind, read_kind
 from helios_desktop.core.monitor.journal_lookup import list_journals
 from helios_desktop.core.recordings.seek import state_at
@@ -55,6 +55,7 @@ class LastKnownState(Struct, frozen=True):
 
     level: Health
     headline: str
+    is_available: bool
     seen_ns: EpochNs
     opened_ns: EpochNs
     first_ns: EpochNs
@@ -108,6 +109,7 @@ def read_last_state(journal: Path) -> LastKnownState | None:
             return LastKnownState(
                 level=health.level,
                 headline=health.headline,
+                is_available=health.is_available,
                 seen_ns=seen_ns,
                 opened_ns=runs[-1].started_ns,
                 first_ns=span[0],
@@ -257,7 +259,7 @@ class SavedClusterRow(RowButton):
             headline = last_state.headline
             if last_state.level is Health.HEALTHY:
                 headline = "Was healthy"
-            elif headline == AVAILABLE:
+            elif last_state.is_available:
                 headline = "Was available"
             age = f"{age_text(now_ns - last_state.seen_ns)} ago"
             self._state_lines = headline, f"simulated, {age}" if last_state.is_simulated else age

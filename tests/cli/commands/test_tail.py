@@ -15,8 +15,8 @@ from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.live_cluster import EventCounters
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick
+from helios_desktop.core.model.outage import Outage
 from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.monitor.first_connection import FIRST_STATUS_TIMEOUT_S
 from helios_desktop.core.monitor.monitor import Monitor

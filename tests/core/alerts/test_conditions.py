@@ -17,8 +17,8 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import ClusterHealth, Health, Writes
-from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.outage import Outage
 from helios_desktop.core.model.times import TimeBounds
 from tests.support.examples import examples
 from tests.support.incidents import incident_of

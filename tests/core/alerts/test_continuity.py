@@ -11,8 +11,8 @@ from helios_desktop.core.alerts.continuity import AlertContinuity
 from helios_desktop.core.alerts.reconciler import UNSEEN_END_CHECKS
 from helios_desktop.core.cluster.state import ClusterState, ConnectionState, Freshness, ObserverState
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.fault import FindingSpan
 from helios_desktop.core.model.health import ClusterHealth, Health, MemberHealth, Reachability, Writes
-from helios_desktop.core.model.incident import FindingSpan
 from helios_desktop.core.model.member_report import Capabilities, ListedMember, MemberReport
 from helios_desktop.core.model.observation import Phase
 from helios_protocol.timestamps import NS

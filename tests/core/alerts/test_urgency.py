@@ -7,7 +7,8 @@ import pytest
 from helios_desktop.core.alerts.alert import AlertProblem
 from helios_desktop.core.alerts.urgency import Urgency, find_urgency, may_continue
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import FindingSpan, Outage
+from helios_desktop.core.model.fault import FindingSpan
+from helios_desktop.core.model.outage import Outage
 from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.timestamps import NS
 from tests.support.incidents import incident_of

@@ -10,6 +10,7 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.projection.reducer import apply_observation
 from tests.replays.lab.replay import SUFFIX, replay
 from tests.replays.sequences.recording import RECORDINGS, read_recording
+from tests.support.incidents import stored_sentence
 from tests.support.real_faults import real_fault
 
 
@@ -28,7 +29,7 @@ def states(name: str) -> list[ClusterState]:
 def test_follower_packet_drop_is_incident_without_outage() -> None:
     during = states("follower_cut_off_by_dropped_packets")[17:47]
     assert {(item.health.level, item.health.writes) for item in during} == {(Health.DEGRADED, Writes.WORKING)}
-    assert {tuple(incident.sentence for incident in item.open_incidents) for item in during} == {
+    assert {tuple(stored_sentence(incident) for incident in item.open_incidents) for item in during} == {
         ("node-2 is partitioned.",)
     }
 

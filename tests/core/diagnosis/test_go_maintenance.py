@@ -9,7 +9,7 @@ from helios_desktop.core.diagnosis.headline import headline_duration
 from helios_desktop.core.diagnosis.readiness import Readiness, next_readiness
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.projection.node_values import LAG, TERM, NodeContext
+from helios_desktop.core.node_values import LAG, TERM, NodeContext
 from tests.support.captured_cluster import FakeGoCluster
 from tests.support.real_faults import real_fault
 from tests.support.reducer_driver import ReducerDriver

@@ -21,7 +21,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.projection.node_values import NodeContext
+from helios_desktop.core.node_values import NodeContext
 from helios_desktop.core.projection.reducer import apply_observation
 from helios_protocol.messages import StatusClusterHealth
 from helios_protocol.timestamps import NS

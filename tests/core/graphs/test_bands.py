@@ -6,8 +6,8 @@ from helios_desktop.core.cluster.state import ClusterState, NoDataSpan
 from helios_desktop.core.graphs.bands import Band, bands
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.model.event import Gap
-from helios_desktop.core.model.incident import Certainty, Outage
 from helios_desktop.core.model.observation import Cause, Kind, Phase
+from helios_desktop.core.model.outage import Certainty, Outage
 from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.subscription import subscribe_frame
 from helios_protocol.timestamps import NS

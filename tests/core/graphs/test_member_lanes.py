@@ -7,8 +7,8 @@ from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.core.graphs.lanes import ElectionBurst, LaneData, LaneSegment, election_bursts
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.model.health import Reachability
-from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.member_report import Role
+from helios_desktop.core.model.outage import Outage
 from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.projection.history.roles import LeadershipInterval, leadership_at, leadership_intervals
 from helios_desktop.core.timeline.fault_bars import fault_bars

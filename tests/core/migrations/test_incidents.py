@@ -12,8 +12,9 @@ from helios_desktop.core.diagnosis.incidents.rows import incident_row
 from helios_desktop.core.migrations.incidents import upgrade_body
 from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.event import SerializedBody, deserialize_body
-from helios_desktop.core.model.incident import Certainty, Incident, Outage
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import tick
+from helios_desktop.core.model.outage import Certainty, Outage
 from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.projection.reducer import apply_observation
 from helios_desktop.core.timeline.incident_description import describe_incident

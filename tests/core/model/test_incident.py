@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.model.incident import Certainty, Outage
+from helios_desktop.core.model.outage import Certainty, Outage
 from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.timestamps import NS
 from tests.support.incidents import incident_of

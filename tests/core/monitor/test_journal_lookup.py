@@ -253,8 +253,9 @@ async def test_unidentified_journal_fails_only_if_maybe_latest(
     zero_page(other := shutil.copyfile(path, journals / f"{damaged_name}.journal"), "meta")
     os.utime(other, (NOW_S + later_s, NOW_S + later_s))
     if is_read:
-        assert history_of(name) == path
-        assert f"skipped: {other} is damaged" in capsys.readouterr().err
+        history = history_of(name)
+        assert history.path == path
+        assert history.warnings[0].startswith(f"skipped: {other} is damaged")
     else:
         with pytest.raises(CommandError, match=re.escape(f"This may be the history of {name}: {other} is damaged")):
             history_of(name)
@@ -266,11 +267,12 @@ async def test_command_mentions_only_relevant_older_history(journals: Path, caps
     os.utime(other, (NOW_S + 60, NOW_S + 60))
     open_journal(empty := journals / "empty.journal").close()
     describe(empty, sources="localhost:1")
-    assert history_of("localhost:1") is None
-    assert capsys.readouterr().err == ""
+    assert history_of("localhost:1") == (None, "", [])
     older = await record(journals / "a.journal", end_s=NOW_S - DAY_S)
     latest = await record(journals / "b.journal")
-    assert history_of("localhost:1", UTC) == latest
+    history = history_of("localhost:1", UTC)
+    assert history.path == latest
+    history.report()
     reading, skipped_line = capsys.readouterr().err.splitlines()
     assert "reading the history of localhost:1, recorded until 2027-01-15" in reading
     assert "skipped: a real history, recorded until 2027-01-14" in skipped_line

@@ -14,7 +14,7 @@ from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.projection.node_values import NodeContext, status_panels
+from helios_desktop.core.node_values import NodeContext, status_panels
 from helios_desktop.core.timeline.row import Query
 from helios_protocol.timestamps import format_timestamp
 from tests.support.reducer_driver import NS, START_S, ReducerDriver

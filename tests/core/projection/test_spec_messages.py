@@ -1,8 +1,6 @@
 """Tests for a single gateway that sends only the documented messages, some of them only once."""
 
-import random
-from collections.abc import Callable, Iterable
-from itertools import groupby
+from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -13,97 +11,13 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.monitor.polling import messages_to_poll
 from helios_desktop.core.projection.history.series import Stat
-from helios_desktop.core.text.formatting import plain_numbers
 from helios_desktop.core.timeline.change_text import describe_change
 from helios_desktop.core.timeline.historical_health import historical_health
+from tests.support.incidents import stored_sentence
 from tests.support.reducer_driver import NS, ReducerDriver, types
-from tests.support.spec_messages import GATEWAY, SpecDriver, reconnect, restart
+from tests.support.spec_messages import GATEWAY, SpecDriver, headlines_while_writing, reconnect, restart
 from tests.support.spec_server import EXAMPLES
 from tests.support.timelines import build_live_timeline, rows_of
-from tests.tiers import slow_except
-
-
-@pytest.mark.parametrize(
-    ("fields", "leader"),
-    [
-        ({}, "node1 is leader, term 5"),
-        ({"state": "Follower", "leader": "node2"}, "node2 is leader, term 5"),
-        ({"state": "Follower", "leader": None}, "There is a leader"),
-    ],
-)
-def test_advancing_commit_index_is_available(fields: dict[str, Any], leader: str) -> None:
-    driver = SpecDriver(**fields)
-    driver.frame(GATEWAY, "status", driver.data | {"commit_index": 2000, "last_applied": 2000})
-    driver.tick()
-    health = driver.state.health
-    assert health.level == Health.UNKNOWN
-    assert health.headline == "Available"
-    assert health.detail == f"{leader}. Writes work. Monitoring 1 of 3 nodes."
-    assert headline_since_ns(driver.state, health) is None
-
-
-def headlines_while_writing(driver: SpecDriver, commits: Iterable[int]) -> list[str]:
-    """Send a status with each number of new commits, and return the headline of every second."""
-    headlines = []
-    for count in commits:
-        index = driver.data["commit_index"] + count
-        driver.data |= {"commit_index": index, "last_applied": index}
-        driver.frame(GATEWAY, "status", driver.data)
-        for _second in range(5):
-            driver.wait(1)
-            headlines.append(driver.state.health.headline)
-    return headlines
-
-
-def test_available_ends_with_the_commits_and_returns_with_them() -> None:
-    driver = SpecDriver()
-
-    busy = headlines_while_writing(driver, [50] * 10)
-    idle = headlines_while_writing(driver, [0] * 10)
-    idle_detail = driver.state.health.detail
-    resumed = headlines_while_writing(driver, [50] * 10)
-
-    assert set(busy) == {"Available"}
-    assert set(idle[4:]) == {"node1 is leader, term 5"}
-    assert plain_numbers(idle_detail) == "No writes for 55 s. Monitoring 1 of 3 nodes."
-    assert [headline for headline, _run in groupby(resumed)] == ["node1 is leader, term 5", "Available"]
-
-
-@pytest.mark.parametrize("pattern", [[0, 1], [0, 0, 0, 40], [0, 1, 1, 1], [0] * 11 + [1]], ids=str)
-def test_occasional_writes_keep_the_neutral_headline(pattern: list[int]) -> None:
-    driver = SpecDriver()
-    headlines_while_writing(driver, pattern * 2)
-
-    assert set(headlines_while_writing(driver, pattern * 4)) == {"node1 is leader, term 5"}
-
-
-@pytest.mark.parametrize("seed", slow_except(range(3), 0))
-def test_irregular_writes_do_not_alternate_the_headline(seed: int) -> None:
-    rng = random.Random(seed)
-
-    headlines = headlines_while_writing(SpecDriver(), (int(rng.random() < 0.85) for _status in range(100)))
-
-    assert len(list(groupby(headlines))) <= 4
-
-
-def test_election_in_an_idle_cluster_is_not_available() -> None:
-    driver = SpecDriver()
-    headlines_while_writing(driver, [0] * 20)
-    driver.data |= {"term": 6}
-
-    assert "Available" not in headlines_while_writing(driver, [1, 0, 0])
-
-
-def test_available_ends_with_the_connection() -> None:
-    driver = SpecDriver()
-    headlines_while_writing(driver, [50, 50])
-    driver.frame(GATEWAY, "status", driver.data | {"commit_index": 2000, "last_applied": 2000})
-    assert driver.state.health.is_available
-
-    driver.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
-    driver.wait(1)
-
-    assert not driver.state.health.is_available
 
 
 def test_follower_without_commits_leaves_doubt() -> None:
@@ -313,7 +227,7 @@ def test_membership_changes_are_named_in_the_order_of_time() -> None:
         driver.frame(GATEWAY, "peer_change", {"event_type": kind, "peer_id": "node4"})
         driver.data["peers"] = peers
         driver.run(5)
-    assert "(node4 added, node4 removed)" in driver.state.open_incidents[0].sentence
+    assert "(node4 added, node4 removed)" in stored_sentence(driver.state.open_incidents[0])
 
 
 @pytest.mark.slow

@@ -5,7 +5,7 @@ from typing import Any
 from helios_desktop.core.diagnosis.incidents.episodes import is_loss
 from helios_desktop.core.model.event import LatencyRise
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.outage import Outage
 from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.timestamps import NS

@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Kind
+from helios_desktop.core.model.outage import Outage
 from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.text.formatting import plain_numbers
 from helios_desktop.core.timeline.fault_rows import end_label
@@ -306,13 +306,21 @@ def test_topic_stays_off_until_its_run_ends(tmp_path: Path) -> None:
     assert (row.subject, row.duration_ns) == ("Subscription turned off: Uptime.", 3 * NS)
 
 
-@pytest.mark.parametrize("mark", ["", " (first seen)", " (while not monitored)"])
+@pytest.mark.parametrize("mark", ["", "(first seen)", "(while not monitored)"])
 def test_snapshot_group_keeps_the_mark_of_its_first_row(mark: str) -> None:
     rows = [
-        Row(key=node, at_ns=at_s * NS, kind=RowKind.SNAPSHOTS, type="", nodes=(node,), subject="snapshot", rest=rest)
-        for at_s, node, rest in [(1, "a", f"at index 5{mark}"), (2, "b", "at index 6")]
+        Row(
+            key=node,
+            at_ns=at_s * NS,
+            kind=RowKind.SNAPSHOTS,
+            type="",
+            nodes=(node,),
+            subject="snapshot",
+            time_caveat=caveat,
+        )
+        for at_s, node, caveat in [(1, "a", mark), (2, "b", "")]
     ]
 
     (group,) = group_repeats(rows, UTC)
 
-    assert group.row.text == f"2 snapshots on a and b since 00:00:01{mark}"
+    assert group.row.text == f"2 snapshots on a and b since 00:00:01 {mark}".rstrip()

@@ -7,9 +7,10 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.fault import FindingSpan
 from helios_desktop.core.model.health import Health, Reachability, Writes
-from helios_desktop.core.model.incident import Certainty, FindingSpan
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.outage import Certainty
 from helios_desktop.core.text.formatting import plain_numbers
 from helios_desktop.core.timeline.historical_health import HistoricalHealth, historical_health
 from helios_desktop.core.timeline.row import Row

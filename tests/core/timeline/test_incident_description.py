@@ -9,11 +9,14 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.headline import headline_since_ns
+from helios_desktop.core.diagnosis.incidents.impact_text import writes_remark
 from helios_desktop.core.diagnosis.incidents.rows import with_title
 from helios_desktop.core.diagnosis.rules.catalog import RULES
+from helios_desktop.core.graphs.bands import outage_label
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.fault import ELECTED_CLUE, LOST_CLUE, Clue, FindingSpan
 from helios_desktop.core.model.health import Reachability
-from helios_desktop.core.model.incident import ELECTED_CLUE, LOST_CLUE, Clue, FindingSpan, Incident, Votes
+from helios_desktop.core.model.incident import Incident, Votes
 from helios_desktop.core.projection.reducer import apply_observation
 from helios_desktop.core.text.formatting import length_text, plain_numbers
 from helios_desktop.core.timeline.incident_description import IncidentDescription, describe_incident
@@ -127,7 +130,7 @@ def test_real_pause_not_described_as_continued_writes(name: str) -> None:
     for description in recorded_descriptions(name):
         since_s, until_s = ((at_ns - truth.zero_ns) / NS for at_ns in description.span_ns)
         if any(end - begin > 1.4 and since_s < end and begin < until_s for begin, end in gaps(truth)[:-1]):
-            assert "Writes continued." not in (description.impact.what, description.incident.writes_text)
+            assert "Writes continued." not in (description.impact.what, writes_remark(description.incident))
 
 
 @pytest.mark.slow
@@ -160,7 +163,7 @@ def test_title_and_impact(name: str, title: str, impact: str) -> None:
 def test_stall_before_election_is_not_leaderless() -> None:
     (description,) = recorded_descriptions("mtu-black-hole")
     assert description.incident.outage is not None
-    assert description.incident.outage.label == "no writes"
+    assert outage_label(description.incident.outage) == "no writes"
     assert "no leader" not in description.impact.more
 
 
@@ -180,10 +183,10 @@ def test_stepwise_overload_is_one_outage_with_failed_writes() -> None:
     assert description.title == "n1 was overloaded"
     assert len(description.incident.outages) == 1
     assert "then slow or failing for at least" in description.impact.what
-    assert description.incident.writes_text == "Writes were slow or failed."
+    assert writes_remark(description.incident) == "Writes were slow or failed."
     assert "Writes were possible again" not in description.text
     assert description.incident.outage is not None
-    assert description.incident.outage.label == "writes stuck"
+    assert outage_label(description.incident.outage) == "writes stuck"
     assert description.graphs == ("pending", "commit_rate")
 
 

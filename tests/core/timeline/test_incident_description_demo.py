@@ -7,6 +7,7 @@ from typing import NamedTuple
 import pytest
 from msgspec.structs import replace
 
+from helios_desktop.core.diagnosis.incidents.impact_text import writes_remark
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.timeline.incident_description import describe_incident
 from helios_gateway.simulation.engine.faults import (
@@ -84,7 +85,7 @@ def test_fault_is_one_incident_with_its_member_cause_and_time(name: str, *, is_l
     assert description.span_ns == pytest.approx((since_ns, since_ns + FAULT_S * NS), abs=5 * NS)
     # A member that returns from a partition with a higher term forces an election.
     assert (description.impact.what == "Writes continued.") is not (is_leader or name == "partition"), description.text
-    assert (incident.writes_text == "Writes continued.") is (description.impact.what == "Writes continued.")
+    assert (writes_remark(incident) == "Writes continued.") is (description.impact.what == "Writes continued.")
     assert demo.state.health.level is Health.HEALTHY
 
 

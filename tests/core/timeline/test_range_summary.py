@@ -11,7 +11,7 @@ from helios_desktop.core.diagnosis.incidents.rows import incident_row
 from helios_desktop.core.export.summary import summary_title
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.outage import Outage
 from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.timeline.data_gaps import find_gaps
 from helios_desktop.core.timeline.derived_rows import DerivedRowBuilder
@@ -19,7 +19,7 @@ from helios_desktop.core.timeline.fault_rows import rows_of_incident
 from helios_desktop.core.timeline.range_summary import RangeSummary, RankedIncident
 from helios_protocol.timestamps import NS
 from tests.core.diagnosis.health.spec_cluster import FakeSpecCluster
-from tests.support.incidents import incident_of
+from tests.support.incidents import incident_of, stored_sentence
 from tests.support.real_faults import real_fault
 from tests.support.reducer_driver import ReducerDriver
 
@@ -56,7 +56,7 @@ def test_short_outages_do_not_displace_fault(outages_s: tuple[int, ...], start: 
     incident = ranked("stopped", "n1", 40, *outages_s)
 
     assert summary_title(RangeSummary(incidents=[incident])).startswith(start)
-    assert incident.incident.sentence.startswith(start)
+    assert stored_sentence(incident.incident).startswith(start)
 
 
 def test_gaps_are_clipped_and_listed_once() -> None:

@@ -20,8 +20,9 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Certainty, Incident
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation, tick
+from helios_desktop.core.model.outage import Certainty
 from helios_desktop.core.timeline.filter_syntax import parse_filter
 from helios_desktop.core.timeline.range_summary import summarize_range
 from helios_desktop.core.timeline.row import ALL_KINDS, Position, Query, Row, RowKind

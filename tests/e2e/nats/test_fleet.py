@@ -116,7 +116,7 @@ async def test_outage_survives_restarts(fleet: Fleet, tmp_path: Path) -> None:
             rows = rows_of(read_timeline(reader))
         assert [row.text for row in rows if row.type == "no_data"] == []
         assert sorted(row.fault.node for row in rows if row.fault and row.is_loss) == ["node2", "node3"]
-        assert not any(row.is_end_unknown for row in rows)
+        assert not any(row.is_end_missed for row in rows)
 
 
 async def test_open_app_has_one_outage_after_its_recorder_froze(fleet: Fleet, tmp_path: Path) -> None:

@@ -127,7 +127,7 @@ def test_silent_node_has_stale_values(state: ClusterState) -> None:
     card = follower_card(silent_state, later_s=3)
     assert card.note == "last status 3\xa0s ago"
     assert stale_labels(card) == ["Term", "Commit", "Applied", "Last snapshot"]
-    assert CardValue("Uptime", UNKNOWN, priority=4) in card.values
+    assert CardValue("Uptime", UNKNOWN, priority=4, is_known=False) in card.values
 
     # Silence is expected while status updates are turned off.
     unsubscribed_state = replace(silent_state, off_spans=(Gap("", "topic_off", 1, topic=Topic.STATUS),))
@@ -138,8 +138,8 @@ def test_silent_node_has_stale_values(state: ClusterState) -> None:
     stopped_observer = replace(observer, report=replace(observer.report, stopped=state.last_tick))
     stopped_card = follower_card(unsubscribed_state, stopped_observer)
     assert stopped_card.values[1:] == (
-        CardValue("Uptime", UNKNOWN, priority=4),
-        CardValue("Last snapshot", UNKNOWN, is_old=True, priority=7),
+        CardValue("Uptime", UNKNOWN, priority=4, is_known=False),
+        CardValue("Last snapshot", UNKNOWN, is_old=True, priority=7, is_known=False),
     )
 
 
@@ -234,7 +234,7 @@ def test_silent_member_shows_last_leadership(fake: FakeCluster, leaders: tuple[s
     advance_cluster(fake, 10, leader=leaders[0])
     advance_cluster(fake, 30, leader=leaders[1], nodes=("node1", "node3"))
 
-    assert follower_card(fake.monitor.state).state == expected
+    assert follower_card(fake.monitor.state).full_state == expected
 
 
 def test_unknown_role_is_shown_verbatim(live: FakeCluster) -> None:
@@ -264,7 +264,7 @@ def test_brief_prefers_cause_then_note_then_lag() -> None:
     assert card._replace(note="3 s ago").brief == "3 s ago"
     assert card._replace(note="3 s ago", cause_parts=("slow", "90 ms")).brief == "slow"
     assert card._replace(role=Role.LEADER).brief == ""
-    assert card._replace(values=(CardValue("Lag", UNKNOWN),)).brief == ""
+    assert card._replace(values=(CardValue("Lag", UNKNOWN, is_known=False),)).brief == ""
     assert card._replace(values=(CardValue("Lag", "7", is_old=True),)).brief == ""
 
 

@@ -236,7 +236,8 @@ def test_state_is_elided_before_name(qtbot: QtBot, view: ViewContext, width: int
     card.resize(width + 2 * PAD, 80)
     card.show()
 
-    card.show_card(Card("node1", "cross", "Not responding, was leader"), DARK.text, CardShape(width, {}, 80))
+    content = Card("node1", "cross", "Not responding", state_detail="was leader")
+    card.show_card(content, DARK.text, CardShape(width, {}, 80))
 
     assert re.fullmatch(f"node1 {expected}", " ".join(texts_on(card)))
 

@@ -10,7 +10,7 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.projection.node_values import NodeContext, Panel, only_monitored_node
+from helios_desktop.core.node_values import NodeContext, Panel, only_monitored_node
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.status.card_text import Card, panels_of

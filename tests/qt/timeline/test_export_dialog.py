@@ -6,7 +6,8 @@ import os
 import random
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from unittest import mock
 
@@ -15,7 +16,7 @@ import pytest_asyncio
 from PySide6.QtCore import QSettings, QStandardPaths
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtTest import QSignalSpy
-from PySide6.QtWidgets import QTextEdit
+from PySide6.QtWidgets import QAbstractButton, QTextEdit
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
@@ -29,6 +30,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.system.atomic_file import ExportCancelled
 from helios_desktop.core.text.formatting import TimeStyle, size_text
 from helios_desktop.core.timeline.filter_syntax import parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, DEFAULT_KINDS, Query, RowKind, event_row
@@ -36,14 +38,15 @@ from helios_desktop.core.timeline.timeline import Timeline
 from helios_desktop.qt.navigation.navigator import Navigator
 from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.timeline import export_dialog
 from helios_desktop.qt.timeline.export_dialog import MAX_COPIED, ExportDialog
-from helios_desktop.qt.timeline.export_files import OFFERED_FORMATS, default_path
+from helios_desktop.qt.timeline.export_files import OFFERED_FORMATS, RECORDING, REPORT, FileFormat, default_path
 from helios_desktop.qt.timeline.export_ranges import ExportRange, export_ranges
 from helios_protocol.messages import PeerChange, ServerError
 from tests.core.timeline.streams import play_stream
 from tests.support.fakes import FakeCluster, strict_tasks
 from tests.support.files import names_in
-from tests.support.journals import NS, scenario, write_journal
+from tests.support.journals import NS, START_NS, frame, scenario, write_journal
 from tests.support.qt import user
 from tests.support.qt.fakes import show
 from tests.support.reports import record
@@ -72,11 +75,15 @@ def monitor() -> Monitor:
 
 
 def open_dialog(
-    qtbot: QtBot, source: Monitor | Replay, query: Query = MEMBERSHIP, settings: QSettings | None = None
+    qtbot: QtBot,
+    source: Monitor | Replay,
+    query: Query = MEMBERSHIP,
+    settings: QSettings | None = None,
+    visible: TimeWindow | None = None,
 ) -> ExportDialog:
     view = ViewContext(Navigator(), DARK, TimeStyle.UTC, settings)
     show(view, source)
-    dialog = ExportDialog(view, strict_tasks(), query, export_ranges(view, query, TimeWindow(AT_NS)))
+    dialog = ExportDialog(view, strict_tasks(), query, export_ranges(view, query, visible or TimeWindow(AT_NS)))
     qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
     dialog.open()
     return dialog
@@ -106,12 +113,20 @@ async def wait_for_tasks() -> None:
         await asyncio.wait(others)
 
 
+@contextmanager
+def local_zone(zone: str) -> Iterator[None]:
+    try:
+        with mock.patch.dict("os.environ", TZ=zone):
+            time.tzset()
+            yield
+    finally:
+        time.tzset()
+
+
 @pytest.fixture
 def london() -> Iterator[None]:
-    with mock.patch.dict("os.environ", TZ="GMT0BST,M3.5.0/1,M10.5.0"):
-        time.tzset()
+    with local_zone("GMT0BST,M3.5.0/1,M10.5.0"):
         yield
-    time.tzset()
 
 
 @sets_time_zone
@@ -604,7 +619,10 @@ async def test_markdown_counts_grouped_rows(qtbot: QtBot, live: FakeCluster, tmp
     assert timeline_class.call_count == 1
 
 
-async def test_markdown_is_about_the_chosen_spike(qtbot: QtBot, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("name", "title"), [("ticket.md", "# Latency spike: 80"), ("report.html", "<h1>Latency spike: 80")]
+)
+async def test_summary_is_about_the_chosen_spike(qtbot: QtBot, tmp_path: Path, name: str, title: str) -> None:
     driver = SpecDriver()
     for step in range(30):
         driver.frame(GATEWAY, "latency", latency_example({5: 80, 20: 200}.get(step, 2.5)))
@@ -618,9 +636,7 @@ async def test_markdown_is_about_the_chosen_spike(qtbot: QtBot, tmp_path: Path) 
     qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
     dialog.open()
 
-    await save(dialog, tmp_path / "ticket.md")
-
-    assert (tmp_path / "ticket.md").read_text("utf-8").startswith("# Latency spike: 80")
+    assert title in await saved_text(dialog, tmp_path / name)
 
 
 @pytest.mark.parametrize(
@@ -659,3 +675,139 @@ async def test_all_formats_check_the_path_alike(
 
     assert dialog.message.text().startswith(f"Cannot write {tmp_path / name}{suffix}")
     assert error in dialog.message.text()
+
+
+# Each option reaches the output, in every format that offers it.
+
+ALL_FORMATS: tuple[FileFormat, ...] = (*Format, REPORT, RECORDING)
+Opener = Callable[[], ExportDialog]
+
+
+@pytest_asyncio.fixture
+async def open_on_errors(qtbot: QtBot, tmp_path: Path) -> Opener:
+    """Return a function that opens the dialog on a timeline filtered to three errors. The graphs show the second."""
+    messages = [
+        frame(second, {"type": "error", "data": {"message": f"{name} problem"}})
+        for second, name in ((1.2, "early"), (5.2, "middle"), (11.2, "late"))
+    ]
+    messages.append(frame(6.2, {"type": "peer_change", "data": {"peer_id": "node4", "event_type": "added"}}))
+    messages.append(frame(7.2, {"type": "uptime", "data": {"current_uptime": "77h0m0s"}}))
+    path = tmp_path / "source.helios"
+    write_journal(path, sorted([*scenario(12), *messages], key=lambda observation: observation.received_ns))
+
+    replay = await open_replay(path, ClusterConfig("Test", (), Credentials()))
+    visible = TimeWindow(START_NS + 4 * NS, START_NS + 8 * NS)
+    return lambda: open_dialog(qtbot, replay, Query(frozenset({RowKind.ERRORS})), visible=visible)
+
+
+async def saved_text(dialog: ExportDialog, path: Path) -> str:
+    await save(dialog, path)
+    return text_of(path)
+
+
+def text_of(path: Path) -> str:
+    """Return a file's text, or a recording's messages."""
+    if path.suffix != RECORDING.suffix:
+        return path.read_text("utf-8")
+    with opened(path) as reader:
+        return "\n".join(observation.text for _seq, observation in reader.observations())
+
+
+async def before_and_after(
+    open_on_errors: Opener, folder: Path, file_format: FileFormat, option: Callable[[ExportDialog], QAbstractButton]
+) -> tuple[str, str]:
+    """Return the output with the defaults, and with an option that is clicked after a failed attempt to save."""
+    before = await saved_text(open_on_errors(), folder / f"before{file_format.suffix}")
+
+    dialog = open_on_errors()
+    await save(dialog, folder / "missing" / f"first{file_format.suffix}")
+    assert dialog.isVisible()
+    user.click(option(dialog))
+    return before, await saved_text(dialog, folder / f"after{file_format.suffix}")
+
+
+@pytest.mark.parametrize("file_format", ALL_FORMATS, ids=lambda choice: choice.value)
+async def test_range_option(open_on_errors: Opener, tmp_path: Path, file_format: FileFormat) -> None:
+    before, after = await before_and_after(open_on_errors, tmp_path, file_format, lambda form: form.ranges.button(1))
+
+    problems = ["early problem", "middle problem", "late problem"]
+    assert [problem for problem in problems if problem in before] == problems
+    assert [problem for problem in problems if problem in after] == ["middle problem"]
+
+
+@pytest.mark.parametrize("file_format", Format)
+async def test_selected_rows_option(qtbot: QtBot, monitor: Monitor, tmp_path: Path, file_format: Format) -> None:
+    monitor.log.extend([event(4)])
+    view = ViewContext(Navigator(), DARK, TimeStyle.UTC)
+    show(view, monitor)
+    first, last = (event_row(monitor.log.end - 5 + number, event(number)) for number in (0, 4))
+    dialog = ExportDialog(
+        view, strict_tasks(), MEMBERSHIP, export_ranges(view, MEMBERSHIP, TimeWindow(), [first, last])
+    )
+    qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
+    dialog.open()
+
+    user.click(dialog.ranges.buttons()[-1])
+    text = await saved_text(dialog, tmp_path / f"rows{file_format.suffix}")
+
+    assert [f"p{number} was added" in text for number in (0, 2, 4)] == [True, False, True]
+
+
+@pytest.mark.parametrize("file_format", Format)
+async def test_filter_option(open_on_errors: Opener, tmp_path: Path, file_format: Format) -> None:
+    before, after = await before_and_after(open_on_errors, tmp_path, file_format, lambda form: form.applies_filter)
+
+    row = "node4 was added to the cluster"
+    assert before.count(row) == (file_format is Format.MARKDOWN), "only a ticket's summary covers the whole range"
+    assert after.count(row) > before.count(row)
+
+
+@pytest.mark.parametrize("file_format", Format)
+async def test_all_messages_option(open_on_errors: Opener, tmp_path: Path, file_format: Format) -> None:
+    before, after = await before_and_after(open_on_errors, tmp_path, file_format, lambda form: form.includes_all)
+
+    assert ("commit 12" in before, "commit 12" in after) == (False, True)
+
+
+@sets_time_zone
+@pytest.mark.parametrize("file_format", ALL_FORMATS, ids=lambda choice: choice.value)
+async def test_utc_option(open_on_errors: Opener, tmp_path: Path, file_format: FileFormat) -> None:
+    with local_zone("JST-9"):
+        if file_format in (Format.JSON, Format.EVENTS, RECORDING):
+            dialog = open_on_errors()
+            assert "19:30:" not in await saved_text(dialog, tmp_path / f"out{file_format.suffix}")
+            assert not dialog.is_utc.isEnabled()
+            return
+        before, after = await before_and_after(open_on_errors, tmp_path, file_format, lambda form: form.is_utc)
+
+    assert ("10:30:05" in before, "19:30:05" in before) == (True, False)
+    assert "19:30:05" in after
+
+
+@pytest.mark.parametrize("file_format", [Format.CSV, Format.JSON, Format.MARKDOWN])
+async def test_copy_follows_the_options(open_on_errors: Opener, file_format: Format) -> None:
+    dialog = open_on_errors()
+    for button in (dialog.formats.buttons[file_format], dialog.ranges.button(1), dialog.applies_filter):
+        user.click(button)
+    await wait_for_tasks()
+
+    user.click(dialog.copy)
+    await wait_for_tasks()
+
+    text = QGuiApplication.clipboard().text()
+    assert ("node4 was added" in text, "early problem" in text) == (True, False)
+
+
+@pytest.mark.parametrize("file_format", ALL_FORMATS, ids=lambda choice: choice.value)
+async def test_second_save_after_cancelling(open_on_errors: Opener, tmp_path: Path, file_format: FileFormat) -> None:
+    dialog = open_on_errors()
+    user.fill(dialog.path, str(tmp_path / "first.csv"))
+    await wait_for_tasks()
+    with mock.patch.object(export_dialog, "run_with_progress", side_effect=ExportCancelled):
+        user.click(dialog.save_button)
+        user.click(dialog.cancel)
+        await wait_for_tasks()
+    assert dialog.isVisible()
+
+    assert "late problem" in await saved_text(dialog, tmp_path / f"second{file_format.suffix}")
+    assert not (tmp_path / "first.csv").exists()

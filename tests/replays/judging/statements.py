@@ -10,8 +10,10 @@ from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_con
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.health import ClusterHealth, Reachability
-from helios_desktop.core.model.incident import Incident, Outage
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.outage import Outage
 from helios_protocol.timestamps import NS, timestamp_or_none
+from tests.support.incidents import stored_sentence
 
 
 @dataclass(frozen=True)
@@ -234,7 +236,9 @@ class Collector:
         )
         outages = tuple(self._outage(outage.record(), outage.ended_ns) for outage in incident.outages)
         times = self._times(record, incident.until_ns)
-        return FinalIncident(*times, incident.sentence, tuple(faults), outages, record["id"].startswith("health-"))
+        return FinalIncident(
+            *times, stored_sentence(incident), tuple(faults), outages, record["id"].startswith("health-")
+        )
 
     def _outage(self, record: Mapping[str, Any], until_ns: int | None) -> StatedOutage:
         shortest_s, longest_s = record["outage_s"]

@@ -9,8 +9,9 @@ import msgspec
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.fault import nodes_of
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.incident import Incident, nodes_of
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.projection.reducer import apply_observation
 from helios_desktop.plugins import register_plugins
@@ -18,6 +19,7 @@ from helios_protocol.timestamps import NS
 from tests.replays.judging.statements import Claim, Collector, History, Row, StatedIncident, StatedOutage
 from tests.replays.lab.truth import Truth, read_truth
 from tests.support.files import FIXTURES
+from tests.support.incidents import stored_sentence
 
 register_plugins()
 
@@ -98,4 +100,6 @@ def _stated(incident: Incident, zero_ns: int) -> StatedIncident:
     claim = Claim(incident.cause, nodes_of(incident.alike(incident.main)), incident.main.is_probable)
     faults = tuple(Claim(fault.cause, nodes_of([fault]), fault.is_probable) for fault in incident.faults)
     is_over = incident.until_ns is not None
-    return StatedIncident(incident.key, claim, incident.sentence, is_over, incident.is_planned, stated_outage, faults)
+    return StatedIncident(
+        incident.key, claim, stored_sentence(incident), is_over, incident.is_planned, stated_outage, faults
+    )

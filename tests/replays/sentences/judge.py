@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.member_report import Role
+from helios_desktop.core.model.outage import Outage
 from helios_protocol.timestamps import NS
 from tests.replays.judging.checks import missed_length_s
 from tests.replays.judging.statements import Period, StatedOutage

@@ -89,7 +89,7 @@ def _why_passages(description: IncidentDescription) -> Iterator[Passage]:
     pairs = [
         (description.title, description.duration),
         (description.period, ""),
-        description.impact,
+        description.impact[:2],
         *((step.what, step.why) for step in description.steps),
         *((line.what, line.more) for line in description.evidence),
     ]

@@ -6,7 +6,8 @@ from itertools import pairwise
 from typing import Final
 
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.incident import Fault, Incident
+from helios_desktop.core.model.fault import Fault
+from helios_desktop.core.model.incident import Incident
 from tests.replays.judging import checks
 from tests.replays.judging.statements import Claim
 

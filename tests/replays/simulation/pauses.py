@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import Final, NamedTuple
 
-from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.outage import Outage
 from helios_gateway.simulation.engine.faults import ClusterFault, Freeze, Heal, Partition, Start, Stop, Thaw
 from helios_gateway.simulation.engine.network import EventQueue
 from tests.replays.simulation.gateway import Gateway, simulated_s

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from helios_desktop.core.cluster.state import ClusterState, assess
+from helios_desktop.core.diagnosis.incidents.title import cause_label
 from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.projection.history.roles import leadership_intervals
@@ -25,6 +26,7 @@ from tests.replays.simulation.faults import CAUSES, KINDS, LASTING_KINDS, LOST_C
 from tests.replays.simulation.gateway import STATUS_PERIOD_S, Gateway, simulated_s, wall_ns
 from tests.replays.simulation.incidents import IncidentTally, judge_incidents
 from tests.replays.simulation.session import Monitor
+from tests.support.incidents import stored_sentence
 
 VARIANTS: Final = ("ours", "go")
 """Dialects with peer reports, which make it possible to infer the cause of a single fault."""
@@ -339,7 +341,7 @@ class Run:
                 and event.body.until_ns is not None
                 and event.body.cause != "leader_change"
             ):
-                resolutions.append(event.body.sentence)
+                resolutions.append(stored_sentence(event.body))
         is_lasting = self.kind == "same_id" or (self.kind in LASTING_KINDS and self.queue.now < self._end_s)
         for text in resolutions:
             self._count(result, "alerts", f"resolved while the fault lasts: {text}", is_right=not is_lasting)
@@ -406,7 +408,7 @@ class Run:
         result.found += final
         if self._has_trace:
             result.trace += [
-                f"incident: {item.main.cause_text} {item.nodes}: {item.text()}" for item in monitor.incidents.stated
+                f"incident: {cause_label(item.main)} {item.nodes}: {item.text()}" for item in monitor.incidents.stated
             ]
 
 

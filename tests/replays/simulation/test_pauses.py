@@ -7,7 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.model.incident import Certainty
+from helios_desktop.core.diagnosis.incidents.impact_text import outage_sentence
+from helios_desktop.core.model.outage import Certainty
 from tests.replays.simulation.gateway import DIALECTS, simulated_s
 from tests.replays.simulation.pauses import FAULTS, Pause, PausePlan, PauseRun
 from tests.support.examples import examples
@@ -61,9 +62,9 @@ def false_claims(run: PauseRun) -> Iterator[str]:
         pause = max(run.pauses_of(outage), key=lambda pause: pause.length_s)
         shortest_s, longest_s = outage.range_s
         if shortest_s is not None and shortest_s > pause.length_s + ERROR_S:
-            yield f"minimum too long: {outage.sentence} {pause}"
+            yield f"minimum too long: {outage_sentence(outage)} {pause}"
         if longest_s is not None and longest_s < pause.length_s - ERROR_S:
-            yield f"maximum too short: {outage.sentence} {pause}"
+            yield f"maximum too short: {outage_sentence(outage)} {pause}"
 
     reported: set[Pause] = set()
     for outage in run.monitor.state.outages:
@@ -79,7 +80,7 @@ def false_claims(run: PauseRun) -> Iterator[str]:
         reported.add(pause)
         working_s = max((at_s for at_s in run.monitor.seen_s.values() if at_s <= pause.since_s), default=0)
         if simulated_s(outage.began_ns.latest) < working_s:
-            yield f"dated before new commits: {outage.sentence} {pause}"
+            yield f"dated before new commits: {outage_sentence(outage)} {pause}"
 
 
 @pytest.mark.slow

@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.diagnosis.headline import headline_duration
-from helios_desktop.core.diagnosis.incidents.impact_text import impact_of
+from helios_desktop.core.diagnosis.incidents.impact_text import impact_of, outage_sentence, writes_remark
 from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.core.graphs.lanes import LaneData
 from helios_desktop.core.graphs.periods import GraphPeriod
@@ -120,7 +120,7 @@ def _stated_through(run: Comparison, rows: list[Row]) -> Iterator[str]:
         if is_on_both_sides and not ("not observed" in row.text and row.duration[:1] in ("", ">")):
             yield f"duration includes the sleep: {row.text} {row.duration}"
         incident = row.incident
-        if incident and "continued" in incident.writes_text:
+        if incident and "continued" in writes_remark(incident):
             until_ns = max(fault.until_ns or incident.active_ns for fault in incident.faults)
             if incident.since_ns < middle_ns < until_ns:
                 yield f"Writes continued: {row.text}"
@@ -171,7 +171,7 @@ def _long_minimums(run: Comparison) -> Iterator[str]:
             pauses = [(uncut.began_ns.earliest, uncut.ended_ns or until_ns) for uncut in uncut_outages]
         true_ns = max((end - start for start, end in pauses if start < until_ns and since_ns < end), default=0)
         if outage.shortest_ns > true_ns + NS // 5:
-            yield f"minimum too long: {outage.sentence} True: {true_ns / NS:.1f} s"
+            yield f"minimum too long: {outage_sentence(outage)} True: {true_ns / NS:.1f} s"
 
 
 def _new_warnings(run: Comparison, rows: list[Row]) -> Iterator[str]:
@@ -222,7 +222,7 @@ def test_restart_found_on_waking_is_one_row_without_a_claim_about_writes() -> No
     impact = impact_of(row.incident, sleeper.projection.state, UTC, 0, is_lasting=False)
 
     assert row.text.endswith(" restarted (while not monitored)")
-    assert impact == ("Unknown.", "The beginning of the incident was not observed.")
+    assert impact[:2] == ("Unknown.", "The beginning of the incident was not observed.")
 
 
 @pytest.mark.slow

@@ -12,8 +12,8 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.fault import Fault
 from helios_desktop.core.model.health import ClusterHealth, Health, MemberHealth, Reachability, Writes
-from helios_desktop.core.model.incident import Fault
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.service.recorder.health_metrics import DESCRIPTIONS, collect_health_metrics
 from helios_desktop.service.recorder.readiness import Check, ClusterReadiness

@@ -6,7 +6,8 @@ from dataclasses import dataclass, field
 import msgspec
 
 from helios_desktop.core.diagnosis.incidents.title import parts_of
-from helios_desktop.core.model.incident import Incident, nodes_of
+from helios_desktop.core.model.fault import nodes_of
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.member_report import MemberReport
 from helios_desktop.core.model.observation import (
     Cause,

@@ -3,7 +3,7 @@
 from PySide6.QtWidgets import QApplication, QMenu
 
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.projection.node_values import Panel
+from helios_desktop.core.node_values import Panel
 from helios_desktop.qt.navigation.navigator import LOADING
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.gateway_offer import GatewayDialog

@@ -12,7 +12,8 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.health.evidence import Evidence
 from helios_desktop.core.diagnosis.health.leader import Leadership
 from helios_desktop.core.diagnosis.health.writes import WriteVerdict
-from helios_desktop.core.model.incident import STABLE_NS, Certainty, Outage
+from helios_desktop.core.model.incident import STABLE_NS
+from helios_desktop.core.model.outage import Certainty, Outage
 from helios_protocol.timestamps import NS
 
 _MAX_WITHDRAWN: Final = 100

@@ -12,8 +12,9 @@ from helios_desktop.core.diagnosis.rules.adviser import adviser_of
 from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.diagnosis.rules.commands import host_of
 from helios_desktop.core.diagnosis.rules.rule import Rule, Step, Variant
+from helios_desktop.core.model.fault import Fault, nodes_of
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.incident import Fault, Incident, nodes_of
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.text.formatting import date_text, minute_text
 from helios_desktop.core.text.sentences import members_text, with_noun

@@ -16,16 +16,9 @@ from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.diagnosis.rules.consensus import leader_change
 from helios_desktop.core.diagnosis.rules.rule import Scope
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import (
-    ELECTED_CLUE,
-    NOTICEABLE_S,
-    Fault,
-    FindingSpan,
-    Incident,
-    Outage,
-    Title,
-    leading_outage,
-)
+from helios_desktop.core.model.fault import ELECTED_CLUE, Fault, FindingSpan
+from helios_desktop.core.model.incident import Incident, Title
+from helios_desktop.core.model.outage import NOTICEABLE_S, Outage, leading_outage
 from helios_protocol.sorting import sorted_names
 
 Item = Fault | Outage

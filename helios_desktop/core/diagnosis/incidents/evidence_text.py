@@ -5,14 +5,8 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.incidents.title import TOGETHER_NS
 from helios_desktop.core.diagnosis.rules.catalog import RULES
-from helios_desktop.core.model.incident import (
-    ELECTED_CLUE,
-    KEPT_RUNNING_CLUE,
-    LOST_CLUE,
-    REPORTED_STOP_CLUE,
-    Clue,
-    Incident,
-)
+from helios_desktop.core.model.fault import ELECTED_CLUE, KEPT_RUNNING_CLUE, LOST_CLUE, REPORTED_STOP_CLUE, Clue
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.text.formatting import Zone, time_text
 from helios_desktop.core.text.sentences import members_text

@@ -14,7 +14,8 @@ from msgspec.structs import replace
 from helios_desktop.core.diagnosis.incidents.spans import NOTICED_NS
 from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.diagnosis.rules.rule import Scope
-from helios_desktop.core.model.incident import MAX_SPANS, STABLE_NS, EndReason, Fault, FindingSpan, Incident
+from helios_desktop.core.model.fault import EndReason, Fault, FindingSpan
+from helios_desktop.core.model.incident import MAX_FINDING_SPANS, STABLE_NS, Incident
 from helios_desktop.core.model.times import RangeNs
 from helios_protocol.timestamps import NS
 
@@ -103,7 +104,7 @@ class _Candidate:
         return other.rule.name in self.rule.explains and self.node == other.node and self.touches(other)
 
 
-_candidate: Final = lru_cache(maxsize=2 * MAX_SPANS)(_Candidate)
+_candidate: Final = lru_cache(maxsize=2 * MAX_FINDING_SPANS)(_Candidate)
 """Cached `_Candidate` constructor.
 
 An incident's faults are recomputed whenever one of its problems changes. In a long incident, only the latest problems

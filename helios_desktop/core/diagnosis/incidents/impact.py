@@ -11,9 +11,11 @@ from msgspec.structs import replace
 
 from helios_desktop.core.diagnosis.incidents.spans import TickFindings
 from helios_desktop.core.diagnosis.rules.context import RuleContext
+from helios_desktop.core.model.fault import ELECTED_CLUE, KEPT_RUNNING_CLUE, Clue
 from helios_desktop.core.model.health import Writes
-from helios_desktop.core.model.incident import ELECTED_CLUE, KEPT_RUNNING_CLUE, NOTICEABLE_S, Clue, Incident, Votes
+from helios_desktop.core.model.incident import Incident, Votes
 from helios_desktop.core.model.member_report import Role
+from helios_desktop.core.model.outage import NOTICEABLE_S
 from helios_desktop.core.model.times import RangeNs
 from helios_protocol.timestamps import NS, EpochNs
 

@@ -4,11 +4,16 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.rules.load import slow_writes
-from helios_desktop.core.model.incident import ELECTED_CLUE, NOTICEABLE_S, WITHDRAWAL, Certainty, Incident, Outage
+from helios_desktop.core.model.fault import ELECTED_CLUE
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.outage import NOTICEABLE_S, Certainty, Outage
 from helios_desktop.core.text.formatting import Zone, age_text, time_text
 from helios_desktop.core.text.sentences import as_sentence, capitalized, plural
 from helios_protocol.timestamps import NS
 
+WITHDRAWAL: Final = "The probable outage reported earlier is withdrawn: no evidence supports it."
+_WRITES_WERE: Final = "Writes were"
+_WRITE_STATUS: Final = "Write status"
 _UNSEEN_BEGINNING: Final = "The beginning of the incident was not observed."
 
 
@@ -18,10 +23,39 @@ class Statement(NamedTuple):
     Attributes:
         what: The emphasized main text, such as "Writes continued."
         more: Further detail, or "".
+        subject: The words that `what` omits below the heading *Impact on writes*, or "" if it is a whole sentence.
     """
 
     what: str
     more: str = ""
+    subject: str = ""
+
+    @property
+    def sentence(self) -> str:
+        """`what` as a whole sentence, for use without a heading."""
+        return f"{self.subject} {self.what[0].lower()}{self.what[1:]}" if self.subject else self.what
+
+
+def past_effect(outage: Outage) -> str:
+    """Return a past-tense clause such as `writes were stopped`, even for an ongoing outage."""
+    return outage.effect if outage.certainty is Certainty.LOCAL else f"writes were {outage.verb}"
+
+
+def outage_sentence(outage: Outage) -> str:
+    """Return an outage's effect and duration as a sentence."""
+    return as_sentence(outage.phrase, *outage.observed)
+
+
+def writes_remark(incident: Incident) -> str:
+    """Return a sentence such as `Writes continued.` about writes outside the incident's own outages, or ""."""
+    if incident.saw_outage and not incident.outages:
+        return "Writes were stopped for part of the time."
+    if incident.slow_s >= NOTICEABLE_S:
+        return "Writes were slow or failed." if incident.has_failed_writes else "Writes were slow."
+
+    may_have_paused = incident.outages or incident.withdrawn_outages or incident.new_leader is not None
+    is_observed = incident.is_begin_seen and not incident.is_partly_unobserved and incident.unknown_s < NOTICEABLE_S
+    return "Writes continued." if incident.wrote and is_observed and not may_have_paused else ""
 
 
 def impact_of(incident: Incident, state: ClusterState, zone: Zone, length_ns: int, *, is_lasting: bool) -> Statement:
@@ -85,11 +119,11 @@ def _overall_impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> 
         where = f" on {outage.observed_text}" if outage.certainty is Certainty.LOCAL else ""
         phases.append((outage.began_ns.latest, f"{verb}{outage.for_text}{where}"))
     elif incident.saw_outage:
-        return Statement("Stopped for part of the time.", "That outage has another cause.")
+        return Statement("Stopped for part of the time.", "That outage has another cause.", _WRITES_WERE)
 
     if phases:
         what = as_sentence(", then ".join(text for _at_ns, text in sorted(phases)))
-        return Statement(what, "" if outage is None else _outage_note(outage, incident))
+        return Statement(what, "" if outage is None else _outage_note(outage, incident), _WRITES_WERE)
     return _unmeasured_impact(incident, is_lasting=is_lasting)
 
 
@@ -99,23 +133,23 @@ def _unmeasured_impact(incident: Incident, *, is_lasting: bool) -> Statement:
     is_complete = is_lasting or incident.over_ns is not None  # otherwise this is an intermediate version
 
     if incident.withdrawn_outages:
-        return Statement("Unknown.", WITHDRAWAL)
+        return Statement("Unknown.", WITHDRAWAL, _WRITE_STATUS)
     if incident.main.is_proved_stop and votes is not None and not votes.left:
-        return Statement("Stopped while the whole cluster was down.")
+        return Statement("Stopped while the whole cluster was down.", subject=_WRITES_WERE)
     if incident.is_partly_unobserved:
-        return Statement("Unknown.", "Part of this period was not observed.")
+        return Statement("Unknown.", "Part of this period was not observed.", _WRITE_STATUS)
     if not (incident.wrote or incident.is_begin_seen):
-        return Statement("Unknown.", _UNSEEN_BEGINNING)
+        return Statement("Unknown.", _UNSEEN_BEGINNING, _WRITE_STATUS)
     if not incident.wrote:
         reason = f"No writes {'have been' if is_lasting else 'were'} seen during this period."
-        return Statement("Unknown.", reason if is_complete else "")
+        return Statement("Unknown.", reason if is_complete else "", _WRITE_STATUS)
     return _without_interruption(incident, is_lasting=is_lasting, is_complete=is_complete)
 
 
 def _without_interruption(incident: Incident, *, is_lasting: bool, is_complete: bool) -> Statement:
     if incident.unknown_s >= NOTICEABLE_S:
         what = f"Unknown for {'about' if is_complete else 'at least'} {age_text(incident.unknown_s * NS)}."
-        return Statement(what, "Otherwise, no outage was seen.")
+        return Statement(what, "Otherwise, no outage was seen.", _WRITE_STATUS)
     if incident.new_leader or any(clue.kind == ELECTED_CLUE for clue in incident.clues):
         return Statement("No outage was seen.", "A brief outage during the election may have been missed.")
     if not incident.is_begin_seen:

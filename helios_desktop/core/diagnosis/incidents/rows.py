@@ -12,7 +12,9 @@ from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.diagnosis.rules.rule import Scope
 from helios_desktop.core.model.event import Event, sanitize_line
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Fault, Incident, Outage, Title
+from helios_desktop.core.model.fault import Fault
+from helios_desktop.core.model.incident import Incident, Title
+from helios_desktop.core.model.outage import Outage
 from helios_desktop.core.text.formatting import count_text, length_text, minimum_text
 from helios_desktop.core.text.sentences import as_sentence
 from helios_protocol.timestamps import DurationNs, EpochNs

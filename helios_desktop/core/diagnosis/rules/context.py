@@ -8,8 +8,8 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.health.evidence import Evidence
 from helios_desktop.core.diagnosis.health.leader import Leadership
 from helios_desktop.core.diagnosis.health.writes import WriteVerdict
+from helios_desktop.core.model.fault import FindingSpan
 from helios_desktop.core.model.health import MemberHealth
-from helios_desktop.core.model.incident import FindingSpan
 from helios_protocol.timestamps import NS, EpochNs
 
 KEEP_FIRING_NS: Final = 8 * NS

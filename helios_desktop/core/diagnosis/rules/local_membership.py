@@ -4,7 +4,7 @@ from typing import Final
 
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.rule import Step, Variant
-from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.fault import Clue
 from helios_protocol.sorting import sorted_names
 
 _ADVICE: Final = (

@@ -9,8 +9,9 @@ from helios_desktop.core.cluster.state import MemberChange, ObserverState
 from helios_desktop.core.diagnosis.health.symptoms import statuses_of, unchanged_statuses
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.rule import has_recovered
+from helios_desktop.core.model.fault import LOST_CLUE, Clue, FindingSpan
 from helios_desktop.core.model.health import Finding, Health, MemberHealth, Reachability, Reason
-from helios_desktop.core.model.incident import LOST_CLUE, STABLE_NS, Clue, FindingSpan
+from helios_desktop.core.model.incident import STABLE_NS
 from helios_desktop.core.model.observation import RECEIVING, Cause
 from helios_protocol.timestamps import NS
 

@@ -16,9 +16,10 @@ from msgspec.structs import replace
 from helios_desktop.core.diagnosis.health.member_facts import is_any_back
 from helios_desktop.core.diagnosis.health.round_trips import find_intervals
 from helios_desktop.core.diagnosis.rules.context import RuleContext
+from helios_desktop.core.model.fault import Clue
 from helios_desktop.core.model.health import Finding, Health, Reachability
-from helios_desktop.core.model.incident import MONITORED_NODES, Clue
 from helios_desktop.core.model.member_report import MemberReport
+from helios_desktop.core.model.outage import MONITORED_NODES
 from helios_desktop.core.text.sentences import MAX_NODES, capitalized, members_text
 from helios_protocol.sorting import sorted_names
 

@@ -14,8 +14,8 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.state import MAX_SPANS, ClusterState
 from helios_desktop.core.diagnosis.health.role_spans import Spans
 from helios_desktop.core.model.health import Reachability
-from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.member_report import Role
+from helios_desktop.core.model.outage import Outage
 from helios_protocol.timestamps import EpochNs
 
 

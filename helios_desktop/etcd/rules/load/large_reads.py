@@ -11,8 +11,8 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_measured
+from helios_desktop.core.model.fault import Clue
 from helios_desktop.core.model.health import Finding, Health, Writes
-from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.member_report import Measurement, MemberReport
 from helios_desktop.core.text.formatting import MB, age_text, count_text, size_text
 from helios_desktop.etcd.rules.metrics import per_second, start_ns

@@ -9,8 +9,8 @@ from typing import Final
 
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.rule import Rule, Scope, Step
+from helios_desktop.core.model.fault import Clue
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.text.sentences import members_text
 from helios_desktop.etcd.rules import procedures
 from helios_protocol.timestamps import NS

@@ -6,8 +6,8 @@ from typing import Final
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.lost_members import loss_finding, lost_members
 from helios_desktop.core.diagnosis.rules.rule import ON_HOST, SILENCE, Rule, Step
+from helios_desktop.core.model.fault import Clue
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.observation import Cause
 from helios_protocol.timestamps import NS
 

@@ -5,8 +5,8 @@ from collections.abc import Iterator, Sequence
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_participating
 from helios_desktop.core.diagnosis.rules.statuses import trailing_run
+from helios_desktop.core.model.fault import Clue
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.member_report import Measurement, MemberReport, Role
 from helios_desktop.etcd.rules.metrics import (
     MIN_STALL_NS,

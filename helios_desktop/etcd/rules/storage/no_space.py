@@ -5,8 +5,8 @@ from typing import Final
 
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.rule import Rule, Step
+from helios_desktop.core.model.fault import Clue
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.text.formatting import with_unit
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.metrics import NEARLY_FULL, find_alarm

@@ -15,8 +15,8 @@ from msgspec.structs import replace
 from helios_desktop.core.diagnosis.health.symptoms import HICCUP_MS, STARVED_MS, is_starved
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_participating
+from helios_desktop.core.model.fault import Clue
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.member_report import DiskWrites, Measurement, MemberReport
 from helios_desktop.core.text.formatting import age_text, count_text, latency_text, two_digits
 from helios_desktop.core.text.sentences import plural

@@ -10,8 +10,9 @@ from typing import Final, NamedTuple
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.rule import ON_HOST, Step, Variant
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.fault import Clue
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.incident import STABLE_NS, Clue
+from helios_desktop.core.model.incident import STABLE_NS
 from helios_desktop.core.model.member_report import MemberReport, Usage
 from helios_desktop.core.text.formatting import age_text, count_text, rough_age_text, size_text, with_unit
 from helios_desktop.etcd.rules import procedures

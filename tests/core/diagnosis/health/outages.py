@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Mapping
 
-from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.outage import Outage
 from tests.core.diagnosis.health.spec_cluster import FakeSpecCluster
 from tests.support.reducer_driver import NS, START_S, THREE
 

@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 
+from helios_desktop.core.graphs.bands import outage_label
 from helios_desktop.core.model.health import ClusterHealth, Writes
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.projection.history.roles import leadership_at
@@ -72,7 +73,7 @@ def test_stalled_successor_is_still_leader(statuses_per_term: int) -> None:
 
     (outage,) = driver.state.outages
     assert outage.is_leaderless
-    assert outage.label == "no writes"
+    assert outage_label(outage) == "no writes"
     leadership = leadership_at(driver.state, stalled_ns)
     assert leadership is not None
     assert leadership.leader == "node1"

@@ -14,8 +14,8 @@ from helios_desktop.core.diagnosis.health.outages import update_outages
 from helios_desktop.core.diagnosis.health.writes import WriteVerdict
 from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.health import Writes
-from helios_desktop.core.model.incident import Certainty, Outage
 from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.outage import Certainty, Outage
 from helios_desktop.core.model.times import TimeBounds
 from tests.core.diagnosis.health.outages import assert_is_proved, come_back, running_for_a_day
 from tests.core.diagnosis.health.spec_cluster import FakeSpecCluster

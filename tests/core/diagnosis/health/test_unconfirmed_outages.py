@@ -4,10 +4,10 @@ from collections.abc import Collection
 
 import pytest
 
+from helios_desktop.core.diagnosis.incidents.impact_text import WITHDRAWAL, writes_remark
 from helios_desktop.core.diagnosis.incidents.rows import incident_rows
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.incident import WITHDRAWAL
 from helios_desktop.core.timeline.fault_rows import rows_of_incident
 from tests.core.diagnosis.health.outages import come_back, running_for_a_day
 from tests.core.diagnosis.health.spec_cluster import FakeSpecCluster
@@ -35,7 +35,7 @@ def test_continuous_uptimes_retract_idle_outage(silent: tuple[str, ...]) -> None
     assert cluster.state.outages == ()
     assert row.incident.record()["outages"] == []
     assert row.severity == Severity.WARNING
-    assert row.incident.writes_text == ""
+    assert writes_remark(row.incident) == ""
     assert len(row.incident.withdrawn_outages) == 1
     assert [inner.type for inner in rows_of_incident(row)] == ["fault", "fault"]
     *_earlier, alarm, closing = replay_with_history(cluster.observations, 0)[1].notifications

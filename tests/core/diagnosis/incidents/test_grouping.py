@@ -4,8 +4,9 @@ import pytest
 
 from helios_desktop.core.diagnosis.incidents.rows import incident_rows, open_rows
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Incident, Outage
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
+from helios_desktop.core.model.outage import Outage
 from helios_desktop.core.model.times import TimeBounds
 from tests.core.cluster.reporting import monitored_driver, report
 from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, types

@@ -5,7 +5,8 @@ import pytest
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.incidents.title import parts_of
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Incident, nodes_of
+from helios_desktop.core.model.fault import nodes_of
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.projection.reducer import apply_observation
 from tests.support.etcd.fake_cluster import FakeEtcdCluster

@@ -3,6 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
+from helios_desktop.core.diagnosis.incidents.impact_text import writes_remark
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Cause, Observation
 from helios_protocol.timestamps import NS
@@ -171,7 +172,7 @@ def test_loss_time_requires_earlier_participation(calm_s: int) -> None:
     cluster.run(15)
     (incident,) = cluster.incidents
     (event,) = (event for event in cluster.events if event.type == "node_unreachable")
-    assert incident.is_begin_seen == bool(calm_s) == (incident.writes_text == "Writes continued.")
+    assert incident.is_begin_seen == bool(calm_s) == (writes_remark(incident) == "Writes continued.")
     assert cluster.state.health.members["c"].took_part_ns == event.after_ns == (incident.since_ns if calm_s else None)
 
 

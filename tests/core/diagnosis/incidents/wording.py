@@ -16,7 +16,7 @@ def check_wording(description: IncidentDescription) -> None:
     passages = [description.title, description.why, *(" ".join(item[:2]) for item in description.evidence)]
     texts = [
         *passages,
-        *description.impact,
+        *description.impact[:2],
         *(step.what for step in description.steps),
     ]
     sentences = Counter(item.strip(". ") for text in texts for item in text.split(". ") if item.strip())

@@ -7,9 +7,9 @@ import pytest
 from helios_desktop.core.cluster.state import MAX_SPANS, ClusterState, LeadershipSpan, NoDataSpan, NodeState
 from helios_desktop.core.diagnosis.health.role_spans import MAX_REMOVED, MAX_ROLE_SPANS, Spans, update_role_spans
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Reachability
-from helios_desktop.core.model.incident import Certainty, Outage
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.outage import Certainty, Outage
 from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.projection.history.roles import leadership_intervals, role_intervals, unknown_ns
 from tests.support.reducer_driver import NS, START_S, STOPPED, THREE, ReducerDriver, three_node_driver

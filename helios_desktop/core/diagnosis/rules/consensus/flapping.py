@@ -6,13 +6,13 @@ from itertools import pairwise
 
 from helios_desktop.core.cluster.state import LeadershipSpan
 from helios_desktop.core.diagnosis.health.leader import find_elections
-from helios_desktop.core.diagnosis.health.members import KEPT_CHANGES_NS
+from helios_desktop.core.diagnosis.membership import KEPT_CHANGES_NS
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.local_membership import VARIANTS, local_clues, unknown_members
 from helios_desktop.core.diagnosis.rules.lost_members import SETTLED_NS, changes, is_closed
 from helios_desktop.core.diagnosis.rules.rule import ON_HOST, Rule, Scope, Step
+from helios_desktop.core.model.fault import Clue
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.thresholds import FLAPPING_ELECTIONS, FLAPPING_NS
 from helios_desktop.core.text.sentences import members_text
 

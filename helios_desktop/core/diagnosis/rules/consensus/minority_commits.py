@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.rule import Rule, Scope, Step, Variant
+from helios_desktop.core.model.fault import Clue
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.incident import Clue
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:

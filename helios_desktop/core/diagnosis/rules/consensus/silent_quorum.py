@@ -14,7 +14,7 @@ from helios_desktop.core.diagnosis.rules.lost_members import unchanged_index_clu
 from helios_desktop.core.diagnosis.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.incident import Certainty
+from helios_desktop.core.model.outage import Certainty
 from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 

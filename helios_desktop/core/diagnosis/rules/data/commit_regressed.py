@@ -4,8 +4,8 @@ from collections.abc import Callable, Iterator
 
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.rule import Procedure, Rule, Step
+from helios_desktop.core.model.fault import FindingSpan
 from helios_desktop.core.model.health import Finding, Health, Writes
-from helios_desktop.core.model.incident import FindingSpan
 from helios_desktop.core.model.member_report import Role
 
 

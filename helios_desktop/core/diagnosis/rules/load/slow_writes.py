@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.rule import ON_HOST, Rule, Scope, Step
+from helios_desktop.core.model.fault import FAILED_CLUE, Clue
 from helios_desktop.core.model.health import Finding, Writes
-from helios_desktop.core.model.incident import FAILED_CLUE, Clue
 from helios_desktop.core.text.sentences import members_text
 from helios_protocol.sorting import sorted_names
 

@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.rule import Procedure, Rule, Step
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.fault import Clue
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.incident import Clue
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:

@@ -9,8 +9,8 @@ from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.local_membership import VARIANTS, local_clues
 from helios_desktop.core.diagnosis.rules.lost_members import changes, is_unstarted
 from helios_desktop.core.diagnosis.rules.rule import Rule, Step, ToolQuery
+from helios_desktop.core.model.fault import Clue
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.thresholds import CHANGE_PAUSE_NS, PLANNED_NS
 from helios_desktop.core.text.sentences import members_text

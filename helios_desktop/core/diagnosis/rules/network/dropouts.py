@@ -11,7 +11,7 @@ DROPOUTS_NS: Final = 20 * NS
 
 In our tests at 25% packet loss, an etcd member did so about every 5 s, so the window covers several dropouts.
 """
-_MAX_SPANS: Final = 40  # enough for two role changes per second throughout `DROPOUTS_NS`
+_MAX_ROLE_CHANGES: Final = 40  # enough for two role changes per second throughout `DROPOUTS_NS`
 
 
 def dropouts_ns(context: RuleContext, node: str) -> list[EpochNs]:
@@ -23,7 +23,7 @@ def dropouts_ns(context: RuleContext, node: str) -> list[EpochNs]:
     if context.leadership.leader is None:
         return []
     since_ns = max(context.now_ns - DROPOUTS_NS, context.state.leaderships[-1].since_ns)
-    spans = context.state.role_spans.get(node, ())[-_MAX_SPANS:]
+    spans = context.state.role_spans.get(node, ())[-_MAX_ROLE_CHANGES:]
     return [
         span.since_ns
         for before, span, after in zip(spans, spans[1:], spans[2:], strict=False)

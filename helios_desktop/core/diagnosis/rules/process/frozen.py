@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.lost_members import loss_finding, lost_members, retrospective_findings
 from helios_desktop.core.diagnosis.rules.rule import ON_HOST, SILENCE, Rule, Step, has_recovered
+from helios_desktop.core.model.fault import Clue
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.observation import Cause
 
 

@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.lost_members import loss_finding, lost_members
 from helios_desktop.core.diagnosis.rules.rule import ON_HOST, Rule, Step, Variant, has_recovered
+from helios_desktop.core.model.fault import LOST_CLUE, Clue
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.incident import LOST_CLUE, Clue
 from helios_desktop.core.model.observation import FAILED, Cause
 
 _REFUSED: Final = "Connection refused: the node or its gateway is down"

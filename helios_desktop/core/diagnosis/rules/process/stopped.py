@@ -15,8 +15,8 @@ from helios_desktop.core.diagnosis.rules.lost_members import (
     lost_members,
 )
 from helios_desktop.core.diagnosis.rules.rule import ON_HOST, SILENCE, Rule, Step, Variant, has_recovered
+from helios_desktop.core.model.fault import REPORTED_STOP_CLUE, Clue
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.incident import REPORTED_STOP_CLUE, Clue
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 
 _SILENT: Final = frozenset({Cause.NO_RESPONSE, Cause.SILENT, Cause.TIMEOUT})

@@ -9,7 +9,7 @@ from helios_desktop.core.diagnosis.incidents.rows import incident_row
 from helios_desktop.core.timeline.fault_rows import rows_of_incident
 from helios_desktop.core.timeline.historical_health import fault_phrases
 from helios_desktop.core.timeline.incident_description import describe_incident
-from tests.support.incidents import incident_of
+from tests.support.incidents import incident_of, stored_sentence
 from tests.support.reducer_driver import replay_capture
 
 
@@ -20,7 +20,7 @@ def test_incident_names_the_same_node_as_the_headline(captures: Path) -> None:
 
     assert state.health.headline == "node-2 has no leader"
     assert describe_incident(incident, state, UTC).title == "node-2 has no leader"
-    assert record.sentence == incident.sentence == "node-2 has no leader."
+    assert record.sentence == stored_sentence(incident) == "node-2 has no leader."
     assert next(rows_of_incident(record)).subject == "node-2 has no leader."
     assert list(fault_phrases(incident.faults)) == ["node-2 had no leader"]
     assert incident.nodes == ()  # the node is not blamed
@@ -34,4 +34,4 @@ def test_incident_names_the_same_node_as_the_headline(captures: Path) -> None:
     ],
 )
 def test_title_uses_a_plural_verb(observed: tuple[str, ...], sentence: str) -> None:
-    assert incident_of("no_quorum_seen", detail="no leader", observed=observed).sentence == sentence
+    assert stored_sentence(incident_of("no_quorum_seen", detail="no leader", observed=observed)) == sentence

@@ -2,6 +2,7 @@
 
 import pytest
 
+from helios_desktop.core.diagnosis.incidents.title import cause_label
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
@@ -16,7 +17,7 @@ def test_cause_follows_from_how_the_connection_fails(failure: Cause, cause: str)
     cluster = FakeEtcdCluster()
     cluster.connect("c", Phase.BACKOFF, failure)
     cluster.run(15)
-    assert [(incident.main.cause_text, incident.nodes) for incident in cluster.incidents] == [(cause, ("c",))]
+    assert [(cause_label(incident.main), incident.nodes) for incident in cluster.incidents] == [(cause, ("c",))]
 
 
 @pytest.mark.slow
@@ -26,7 +27,7 @@ def test_recovery_without_restart_infers_no_cause() -> None:
     cluster.run(15)
     cluster.connect("c")
     cluster.run(15)
-    assert [incident.main.cause_text for incident in cluster.incidents] == ["unreachable"]
+    assert [cause_label(incident.main) for incident in cluster.incidents] == ["unreachable"]
 
 
 def test_all_members_refusing_is_critical() -> None:

@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from helios_desktop.core.model.member_report import MemberReport
-from helios_desktop.core.projection.node_values import NodeContext, latency_value
+from helios_desktop.core.node_values import NodeContext, latency_value
 from helios_protocol.endpoints import RestCall
 from helios_protocol.messages import Status
 from tests.support.reducer_driver import ReducerDriver
