@@ -1,6 +1,8 @@
 """Generate docs/reference/commands.md from the click commands."""
 
 import re
+from collections import Counter
+from collections.abc import Collection, Iterable
 from inspect import cleandoc
 from typing import Final
 
@@ -9,6 +11,9 @@ import click
 from helios_desktop.cli.exit_codes import MEANINGS
 from helios_desktop.cli.source_options import RECORDING_HELP, SOURCE_HELP
 from helios_packaging.documents import DESKTOP, commands
+
+Option = tuple[str, str]
+"""An option's names and its description."""
 
 HEAD: Final = f"""\
 # Commands
@@ -27,7 +32,21 @@ def commands_page() -> str:
     """Render the command reference as Markdown."""
     exit_codes = f"\n## `{DESKTOP}` exit codes\n\n| Code | Meaning |\n|---|---|"
     codes = (f"| {code.value} | {_prose(meaning)} |" for code, meaning in MEANINGS.items())
-    return "\n".join([HEAD, *map(_row, commands()), exit_codes, *codes, *map(_section, commands()), ""])
+
+    shared = _shared_options()
+    sections = (_section(context, shared) for context in commands())
+    shared_section = f"\n## Shared options\n\n{_table(shared)}"
+    return "\n".join([HEAD, *map(_row, commands()), exit_codes, *codes, shared_section, *sections, ""])
+
+
+def _shared_options() -> list[Option]:
+    """Return the options that several commands have. Of a name's meanings, only the most common counts."""
+    uses = Counter(option for context in commands() for option in _options(context))
+    descriptions: dict[str, str] = {}
+    for (names, text), count in uses.most_common():
+        if count > 1:
+            descriptions.setdefault(names, text)
+    return sorted(descriptions.items())
 
 
 def _row(context: click.Context) -> str:
@@ -36,17 +55,33 @@ def _row(context: click.Context) -> str:
     return f"| [`{name}`](#{name.replace(' ', '-')}) | {' '.join(summary.split())} |"
 
 
-def _section(context: click.Context) -> str:
+def _section(context: click.Context, shared: Collection[Option]) -> str:
     command = context.command
     usage = " ".join((context.command_path, *command.collect_usage_pieces(context)))
     blocks = [f"\n## `{context.command_path}`", f"```text\n{usage}\n```"]
-    blocks += map(_paragraph, cleandoc(command.help or "").split("\n\n"))
+    paragraphs = map(_paragraph, cleandoc(command.help or "").split("\n\n"))
+    blocks += (paragraph for paragraph in paragraphs if not _is_in_head(paragraph))
 
-    records = (param.get_help_record(context) for param in command.params if isinstance(param, click.Option))
-    rows = [f"| `{_cell(names)}` | {_cell(_prose(text))} |" for names, text in filter(None, records)]
-    if rows:
-        blocks.append("\n".join(["| Option | Description |", "|---|---|", *rows]))
+    options = _options(context)
+    if own := [option for option in options if option not in shared]:
+        blocks.append(_table(own))
+    if names := [f"`{option[0].split()[0].rstrip(',')}`" for option in options if option in shared]:
+        blocks.append(f"[Shared options](#shared-options): {', '.join(names)}.")
     return "\n\n".join(blocks)
+
+
+def _is_in_head(paragraph: str) -> bool:
+    return any(paragraph.startswith(_prose(text)) for text in SOURCE_HELP.split("\n\n"))
+
+
+def _options(context: click.Context) -> list[Option]:
+    records = (param.get_help_record(context) for param in context.command.params if isinstance(param, click.Option))
+    return list(filter(None, records))
+
+
+def _table(options: Iterable[Option]) -> str:
+    rows = (f"| `{_cell(names)}` | {_cell(_prose(text))} |" for names, text in options)
+    return "\n".join(["| Option | Description |", "|---|---|", *rows])
 
 
 def _paragraph(text: str) -> str:

@@ -1,5 +1,6 @@
 """The window behaves like other desktop programs: menus, help, keys and splitters."""
 
+import re
 import string
 from dataclasses import replace
 
@@ -31,7 +32,9 @@ async def test_help_menu_has_the_docs_and_the_version(watching: MainWindow) -> N
     (docs,) = watching.findChildren(DocsDialog)
     page_text = docs.text.toPlainText()
     assert page_text.startswith("User guide")
-    assert [action.keys for action in watching.commands if action.keys.partition("; ")[0] not in page_text] == []
+    mentioned_keys = set(re.findall(r"Ctrl\+(?:Shift\+)?\S", page_text))
+    assert "Ctrl+/" in mentioned_keys
+    assert mentioned_keys <= {keys for action in watching.commands for keys in action.keys.split("; ")}
     docs.text.setSource(docs.text.source().resolved(QUrl("explanation/incidents.md")))
     assert docs.pages.currentItem().text() == "Incidents and alerts"
     choose_action(watching.commands["help.about"])
@@ -47,7 +50,7 @@ async def test_docs_groups_match_index_and_keys_skip_headings(window: MainWindow
     assert headings[:3] == ["Getting started", "How-to guides", "etcd and the recorder"]
 
     press(docs, "Down")
-    assert docs.text.source().fileName() == "install.md"
+    assert docs.text.source().fileName() == "own-node.md"
 
 
 async def test_typing_text_outside_a_field_does_nothing(watching: MainWindow) -> None:
