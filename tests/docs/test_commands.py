@@ -98,7 +98,7 @@ async def test_helios_desktop_commands_in_the_docs_work(
                     break
             assert code == 0, f"{arguments}: {capsys.readouterr().err}"
             ran.add(command)
-    assert {"prod.helios", "night.helios", "night.html"} <= names(tmp_path)
+    assert {"events.csv", "night.helios", "night.html"} <= names(tmp_path)
     assert ran >= {"tail", "export", "check", "record", "report"}
 
 
