@@ -1,7 +1,9 @@
 """Regenerate a recording's events by replaying its observations into a new file."""
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Final
+
+from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import REDUCER_VERSION
 from helios_desktop.core.cluster.state import ClusterState
@@ -141,9 +143,11 @@ def _write(
     last = slices[-1]
     run = first.run
     projection = blank_projection(run.started_ns, run.first_event)
+    opening = reader.observation(first.first_seq)
+    is_continued = not first.starts_mid_run and opening is not None and is_launch(opening)
     if first.starts_mid_run:
         projection = slice_start(reader, first, on_progress).projection()
-    elif any(is_launch(observation) for _seq, observation in reader.observations(first.first_seq - 1, first.first_seq)):
+    elif is_continued:
         projection.state = last_state or state_at(reader, run, first.first_seq)
         projection.is_restored = True
 
@@ -160,10 +164,25 @@ def _write(
     run_writer = RunWriter(writer, projection, on_progress)
     if first.starts_mid_run:
         run_writer.add_checkpoint()
-    run_writer.add(as_one_run(reader, slices, projection, on_progress))
+    observations = as_one_run(reader, slices, projection, on_progress)
+    run_writer.add(_renumbered(observations, projection.state) if is_continued else observations)
     run_writer.finish()
 
     ended_ns = last.run.ended_ns if last.reaches_run_end else last.last_ns
     if ended_ns is not None:
         writer.end_run(ended_ns)
     return projection.state if last.reaches_run_end and projection.state.members else None
+
+
+def _renumbered(observations: Iterable[Observation], last_state: ClusterState) -> Iterator[Observation]:
+    """Continue the last run's connection numbers.
+
+    Up to 0.12.0, each run counted from 0. Its first connection would pass for the last run's, and hide a restart.
+    """
+    last_observers = {**last_state.earlier_observers, **last_state.observers}
+    shifts: dict[str, int] = {}
+    for observation in observations:
+        name = observation.observer
+        if name not in shifts and name in last_observers:
+            shifts[name] = max(0, last_observers[name].connection.epoch - observation.epoch)
+        yield replace(observation, epoch=observation.epoch + shifts.get(name, 0))
