@@ -14,6 +14,7 @@ WATCHED_ELSEWHERE: Final = {
     "server/helios_system/streams.py: write": "`flush` raises its exception",
     "helios_desktop/cli/live_cluster.py: _run_live": "`_on_monitor_done` passes its exception to the command",
     "helios_desktop/core/sources/net/tls.py: _readable": "a failure closes the pipe, whose reader then fails",
+    "helios_desktop/core/system/system_libraries.py: _x11_problem": "without a result, the display counts as silent",
     "helios_desktop/core/journal/appender.py: open": "its failure is logged, and raises the alert `not_recording`",
     "helios_desktop/etcd/live/load_balancer.py: read_from": "it takes the result of each call that it does not cancel",
     "helios_desktop/core/sources/helios/session.py: _perform": "`_run_socket` awaits it, in the task group",

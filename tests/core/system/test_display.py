@@ -1,10 +1,12 @@
 """A display that accepts connections but never answers."""
 
 import ctypes.util
+import os
 import socket
 import sys
 import tempfile
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -16,7 +18,7 @@ pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux uses
 @pytest.fixture(autouse=True)
 def _impatient(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(system_libraries, "DISPLAY_TIMEOUT_S", 0.01)
-    for name in ("DISPLAY", "WAYLAND_DISPLAY", "WAYLAND_SOCKET", "QT_QPA_PLATFORM"):
+    for name in ("DISPLAY", "WAYLAND_DISPLAY", "WAYLAND_SOCKET", "QT_QPA_PLATFORM", "XDG_SESSION_TYPE"):
         monkeypatch.delenv(name, raising=False)
 
 
@@ -30,6 +32,16 @@ def test_silent_compositor_is_reported_or_avoided(monkeypatch: pytest.MonkeyPatc
 
         monkeypatch.setenv("DISPLAY", ":0")
         assert system_libraries.qt_platform() == "xcb"
+
+
+@pytest.mark.parametrize("choice", [{"XDG_SESSION_TYPE": "wayland"}, {"QT_QPA_PLATFORM": "wayland;xcb"}], ids=str)
+def test_silent_default_compositor_is_skipped(choice: dict[str, str]) -> None:
+    with tempfile.TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX) as server:
+        server.bind(str(Path(folder, "wayland-0")))
+        server.listen()
+        with mock.patch.dict(os.environ, choice, DISPLAY=":0", XDG_RUNTIME_DIR=folder):
+            system_libraries.skip_unusable_wayland()
+            assert os.environ["QT_QPA_PLATFORM"] == "xcb"
 
 
 @pytest.mark.skipif(not ctypes.util.find_library("xcb"), reason="needs libxcb")
