@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
@@ -96,6 +97,18 @@ def test_old_demo_journals_without_notes_are_deleted(tmp_path: Path) -> None:
         os.utime(path, (0, 0))
     remove_old_demos(tmp_path)
     assert sorted(tmp_path.glob("*.journal")) == [paths[0], *paths[-KEPT_DEMOS:]]
+
+
+def test_old_demo_of_a_later_version_is_kept(tmp_path: Path) -> None:
+    paths = [tmp_path / f"demo-{number}.journal" for number in range(KEPT_DEMOS + 1)]
+    for number, path in enumerate(paths):
+        with closing(open_journal(path)) as connection:
+            connection.execute("PRAGMA user_version = 999")
+        os.utime(path, (number, number))
+
+    remove_old_demos(tmp_path)
+
+    assert sorted(tmp_path.glob("*.journal")) == paths
 
 
 @pytest.mark.parametrize(
