@@ -169,6 +169,20 @@ async def test_wrong_password_keeps_dialog_open(driver: DialogDriver) -> None:
     assert driver.dialog.answer is not None
 
 
+async def test_one_refused_login_can_be_tested_again(driver: DialogDriver) -> None:
+    driver.fill("localhost:8080,localhost:8081")
+    driver.dialog.accept()
+    driver.report(1, CheckStep.LOGIN, Failure(Cause.BAD_CREDENTIALS))
+    driver.report(0)
+    await driver.finish_check()
+    assert driver.dialog.anyway_button.isVisible()
+
+    driver.dialog.accept()
+    user.click(driver.test.button)
+
+    assert driver.test.is_running
+
+
 async def test_connect_anyway_during_outage(driver: DialogDriver) -> None:
     driver.fill("localhost:2379", ("", ""))
 
