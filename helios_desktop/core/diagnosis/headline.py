@@ -90,9 +90,11 @@ def summarize_health(context: RuleContext, findings: Sequence[Finding], votes: V
     if first.level is Health.CRITICAL:
         is_about_writes = rule.scope is Scope.EFFECT or rule.mentions_writes
         texts = [first.text]
+        if first.nodes and not is_about_writes:
+            texts.append(_leader_text(context, first))
         if not is_about_writes and context.writes.writes not in (Writes.WORKING, Writes.IDLE):
             texts.append(context.writes.text)
-        return Summary(first.level, first.headline, " ".join([*causes, *texts]))
+        return Summary(first.level, first.headline, " ".join(filter(None, (*causes, *texts))))
 
     writes = first.text if rule.scope is Scope.EFFECT else _writes_text(context, tolerance)
     if tolerance is None and is_quorum_at_risk(votes, context.members.values(), context.writes.writes):

@@ -85,14 +85,14 @@ def with_silent_nodes(size: int, monitored: int, silent: int, *, is_busy: bool =
 )
 def test_plain_cluster_without_spare_node_warns(size: int, monitored: int, silent: int) -> None:
     health = with_silent_nodes(size, monitored, silent).state.health
-    assert health.detail == "Writes work. Failure tolerance may be 0."
+    assert health.detail == "node1 is leader. Writes work. Failure tolerance may be 0."
     assert health.tolerance is None
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("size", "monitored", "silent"), [(5, 5, 1), (5, 2, 1), (7, 7, 2)])
 def test_plain_cluster_that_may_have_a_spare_node_does_not_warn(size: int, monitored: int, silent: int) -> None:
-    assert with_silent_nodes(size, monitored, silent).state.health.detail == "Writes work."
+    assert with_silent_nodes(size, monitored, silent).state.health.detail == "node1 is leader. Writes work."
 
 
 @pytest.mark.slow

@@ -17,7 +17,7 @@ def test_followers_that_are_cut_from_each_other_are_named() -> None:
     assert cluster.state.health.level == Health.DEGRADED
     assert cluster.state.health.writes == Writes.WORKING
     assert cluster.state.health.tolerance is None
-    assert cluster.state.health.detail == "Writes work."
+    assert cluster.state.health.detail == "a is leader. Writes work."
     cluster.change("b", cut="")
     cluster.run(32)
     assert cluster.findings == [("broken_link", "bc", True)]
