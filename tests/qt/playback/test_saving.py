@@ -202,10 +202,12 @@ async def test_a_window_that_closes_ends_its_export_first(
 
 
 @pytest.mark.slow
-async def test_journal_cannot_be_overwritten(window: MainWindow, fake: FakeCluster) -> None:
+async def test_journal_cannot_be_overwritten(window: MainWindow, fake: FakeCluster, tmp_path: Path) -> None:
+    link = tmp_path / "link.helios"
+    link.hardlink_to(str(fake.monitor.recording_path))
     choose_action(window.commands["recording.save"])
     dialog = dialog_of(window)
-    dialog.path.setText(str(fake.monitor.recording_path))
+    dialog.path.setText(str(link))
     assert dialog.message.text() == "This file already exists."
     dialog.start()
     answer(dialog, "Replace")

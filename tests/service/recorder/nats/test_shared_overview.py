@@ -45,7 +45,7 @@ def test_page_matches_monitoring_recorder(snapshots: list[tuple[ClusterState, Ov
     commands = []
     for state, overview in snapshots:
         page = describe_shared(pack_overview(state, state.now_ns, overview, [Check.RECORDING]), CONFIG, "b", slowdown=1)
-        assert page.pop("problems").startswith("Not recording at the recorder b.")
+        assert page.pop("problems").startswith("The recording check is failing on recorder b.")
         assert page == overview.describe(state, state.now_ns)
         commands += [step["command"] for steps in page["advice"] for step in steps]
     assert any(commands)

@@ -70,7 +70,7 @@ RULE = Rule(
     label="Not responding",
     active="{nodes} {is} not responding",
     resolved="{nodes} {was} not responding{duration}",
-    why="these gateways do not report peer health, so a member failure and a gateway failure look the same",
+    why="no connected gateway reports on its peers, so a member failure and a gateway failure look the same",
     advice=(
         _IS_RUNNING,
         Step("If a member is running, check its gateway and the network to it.", command="ping -c 3 {host}"),
