@@ -7,7 +7,7 @@ import numpy as np
 from PySide6.QtGui import QImage
 
 COLOURS: Final = 256
-_ROUNDS: Final = 8
+_ROUNDS: Final = 24
 _MOST: Final = 6_000
 """Maximum number of distinct colours to consider, most frequent first."""
 
@@ -39,6 +39,10 @@ def _palette(colours: np.ndarray, counts: np.ndarray) -> np.ndarray:
         for channel in range(3):
             sums = np.bincount(nearest, weights * colours[:, channel], len(palette))
             palette[:, channel] = np.where(total > 0, sums / np.maximum(total, 1e-9), palette[:, channel])
+
+        # A small mark, such as the green health dot, would otherwise take on a neighbouring colour.
+        errors = counts * ((colours - palette[nearest]) ** 2).sum(axis=1)
+        palette[total.argmin()] = colours[errors.argmax()]
     return palette
 
 

@@ -28,8 +28,9 @@ class FakeDemoCluster:
         nodes: int = 3,
         appender: JournalAppender | None = None,
         settings: RaftSettings | None = None,
+        name: str = "Demo",
     ) -> None:
-        self.fake = FakeCluster(appender=appender)
+        self.fake = FakeCluster(name=name, appender=appender)
         self.cluster = SimulatedCluster(
             Simulation(seed=seed, nodes=nodes, is_stable=True, settings=settings), now_ns=lambda: self.fake.now_ns
         )
