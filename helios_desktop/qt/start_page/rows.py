@@ -103,8 +103,7 @@ def read_last_state(journal: Path) -> LastKnownState | None:
 
             state = state_at(reader, runs[-1], reader.seq_at(_END_OF_TIME_NS))
             # Use the time of the last report: after the connections were closed, the health is unknown.
-            reported_ns = max((observer.report.reported_ns for observer in state.observers.values()), default=0)
-            seen_ns = reported_ns or state.now_ns
+            seen_ns = state.last_report_ns or state.now_ns
             health = assess(state_at(reader, runs[-1], reader.seq_at(seen_ns)), seen_ns)
             return LastKnownState(
                 level=health.level,

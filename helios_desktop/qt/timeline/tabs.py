@@ -51,7 +51,7 @@ class TimelineTabs(QTabBar):
             return
 
         setting = f"{_SETTING}/{quote(settings_key_of(view.source), safe='')}"
-        observers = view.latest.observers.values()
+        observers = view.latest.latest_observers
         has_messages = not observers or any(observer.capabilities.has_topics for observer in observers)
         if (setting, has_messages) != (self._setting, self.has_messages):
             was_open = view.settings is not None and view.settings.value(setting, False, bool)
