@@ -21,6 +21,7 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.stored_credentials import StoredCredentials
 from helios_system.tasks import Tasks
 from tests.support.go_gateway.gateway import FakeGoGateway
+from tests.support.go_gateway.mode import Mode
 from tests.support.qt import user
 from tests.support.qt.connection_checks import add_results
 from tests.support.qt.fakes import FakeHost
@@ -273,6 +274,21 @@ async def test_real_gateway_check_lists_members(
         assert sorted(row.name for row in driver.test.summary.members) == ["node1", "node2", "node3"]
         await driver.close()
         assert driver.failures == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mode", [Mode.RAFT_OFF, Mode.RAFT_DISABLED])
+async def test_gateway_without_raft_keeps_dialog_open(qapp: QApplication, host: FakeHost, mode: Mode) -> None:
+    async with FakeGoGateway(mode=mode) as gateway:
+        driver = DialogDriver(host, run_check=ClusterCheck.run)
+        driver.fill(gateway.url, ("admin", "admin123"))
+
+        driver.dialog.accept()
+        await until(lambda: driver.dialog.answer is not None or not driver.test.is_running)
+
+        assert driver.dialog.answer is None
+        assert "Raft is not enabled" in driver.test.summary.title
+        await driver.close()
 
 
 @pytest.mark.slow
