@@ -641,7 +641,14 @@ async def test_summary_is_about_the_chosen_spike(qtbot: QtBot, tmp_path: Path, n
 
 @pytest.mark.parametrize(
     ("typed", "name"),
-    [("outage", "outage.md"), ("prod-10.0.0.5", "prod-10.0.0.5.md"), ("a.CSV", "a.CSV"), ("a.log", "a.log")],
+    [
+        ("outage", "outage.md"),
+        ("prod-10.0.0.5", "prod-10.0.0.5.md"),
+        ("a.CSV", "a.CSV"),
+        ("a.log", "a.log"),
+        ("a.", "a.md"),
+        ("a.csv.", "a.csv"),
+    ],
 )
 async def test_bare_name_is_completed(
     qtbot: QtBot, monitor: Monitor, settings: QSettings, tmp_path: Path, typed: str, name: str
