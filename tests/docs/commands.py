@@ -1,8 +1,8 @@
 """Generate docs/reference/commands.md from the click commands."""
 
 import re
-from collections import Counter
-from collections.abc import Collection, Iterable
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from inspect import cleandoc
 from typing import Final
 
@@ -35,18 +35,26 @@ def commands_page() -> str:
 
     shared = _shared_options()
     sections = (_section(context, shared) for context in commands())
-    shared_section = f"\n## Shared options\n\n{_table(shared)}"
+    shared_section = f"\n## Shared options\n\n{_table(_shared_rows(shared))}"
     return "\n".join([HEAD, *map(_row, commands()), exit_codes, *codes, shared_section, *sections, ""])
 
 
-def _shared_options() -> list[Option]:
-    """Return the options that several commands have. Of a name's meanings, only the most common counts."""
-    uses = Counter(option for context in commands() for option in _options(context))
-    descriptions: dict[str, str] = {}
-    for (names, text), count in uses.most_common():
-        if count > 1:
-            descriptions.setdefault(names, text)
-    return sorted(descriptions.items())
+def _shared_options() -> dict[Option, list[str]]:
+    """Return the options that several commands have, with the names of those commands."""
+    users = defaultdict[Option, list[str]](list)
+    for context in commands():
+        for option in _options(context):
+            users[option].append(context.command_path.removeprefix(f"{DESKTOP} "))
+    return {option: names for option, names in users.items() if len(names) > 1}
+
+
+def _shared_rows(shared: Mapping[Option, Sequence[str]]) -> Iterator[Option]:
+    """Yield an option's most common meaning first, and the others with the commands that they apply to."""
+    listed = set[str]()
+    for names, text in sorted(shared, key=lambda option: (option[0], -len(shared[option]))):
+        users = " and ".join(f"`{name}`" for name in shared[names, text])
+        yield names, f"For {users}: {text}" if names in listed else text
+        listed.add(names)
 
 
 def _row(context: click.Context) -> str:

@@ -54,8 +54,8 @@ class FetchOptions:
     "--since",
     metavar="T",
     type=time_options.instant,
-    help="Start time: a timestamp (2024-01-15T10:30:00+01:00), a time of day (the latest 10:30) "
-    "or a duration ago (6h). Default: one day before the end time.",
+    help="Start time: a time of day (the most recent 10:30), a timestamp (2024-01-15T10:30:00+01:00), "
+    "or an age (6h). Default: one day before the end time.",
 )
 @click.option(
     "--until",
