@@ -119,18 +119,35 @@ def test_resting_pointer_follows_sliding_graph(panel: GraphsPanel, live: FakeClu
     assert card_rows(panel)["node2"] == "9 ms"
 
 
-def test_many_lines_keep_highest_and_closest(panel: GraphsPanel, live: FakeCluster) -> None:
+def report_eleven_nodes(live: FakeCluster) -> None:
     nodes = [f"node{number}" for number in range(1, 12)]
     for _second in range(5):
         live.now_s += 1
         live.frame("node1", "status", {"state": "Leader", "term": 4, "node_id": "node1", "peers": nodes[1:]})
         report_peers(live, {node: 10.0 * number for number, node in enumerate(nodes[1:], 2)})
+
+
+def test_many_lines_keep_highest_and_closest(panel: GraphsPanel, live: FakeCluster) -> None:
+    report_eleven_nodes(live)
     panel.set_heights(2, 200)
     panel.range.select(START_S + 41, START_S + 45)
 
     hover(panel, pixel_at_time(panel, START_S + 43, round(ensure_drawn(panel).drawn[0].area.bottom()) - 1))
 
     assert list(card_rows(panel))[1:7] == ["node2", "node8", "node9", "node10", "node11", "5 more"]
+
+
+def test_low_plot_has_room_for_highest_line_and_a_fault(panel: GraphsPanel, live: FakeCluster) -> None:
+    report_eleven_nodes(live)
+    panel.set_heights(1, 80)
+    panel.show_rows([], [fault_row("slow", 3, None)])
+    panel.range.select(START_S + 41, START_S + 45)
+    panel.setFixedHeight(170)
+
+    hover(panel, pixel_at_time(panel, START_S + 43, round(ensure_drawn(panel).drawn[0].area.bottom()) - 1))
+
+    assert {"node2", "node11"} <= card_rows(panel).keys()
+    assert panel.card.events
 
 
 @pytest.mark.parametrize("width", [420, 1_000])
