@@ -233,7 +233,7 @@ def _update_rates(traffic: Traffic, now_ns: int) -> Traffic:
     if samples and samples[-1].counts == counts and not any(topic.rate_hz for topic in traffic.topics.values()):
         return traffic
 
-    since_ns = now_ns - _RATE_WINDOW_NS
+    since_ns = now_ns - _RATE_WINDOW_NS + NS // 2  # the nearest tick, which may have been slightly late
     begin = 0
     while begin + 1 < len(samples) and samples[begin + 1].at_ns <= since_ns:
         begin += 1

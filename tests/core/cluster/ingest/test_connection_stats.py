@@ -15,7 +15,7 @@ from helios_protocol.messages import Malformed, Unknown
 from helios_protocol.subscription import PING_FRAME, subscribe_frame
 from helios_protocol.timestamps import format_timestamp
 from helios_protocol.topics import ALL_TOPICS, Topic
-from tests.support.reducer_driver import NS, THREE, ReducerDriver, go_status_data, three_node_driver, types
+from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, go_status_data, three_node_driver, types
 from tests.support.spec_messages import UNSUBSCRIBE_FRAME
 
 
@@ -143,6 +143,19 @@ def test_message_rate_covers_the_last_ten_seconds() -> None:
     driver.frame("node1", "custom_metrics", {})
     driver.wait(1)
     assert driver.observer("node1").traffic.topics[Topic.CUSTOM_METRICS].rate_hz == 0.1
+
+
+def test_message_rate_is_steady_despite_late_ticks() -> None:
+    driver = ReducerDriver("node1")
+    rates_hz = []
+    for second in range(40):
+        if second % 5 == 0:
+            driver.frame("node1", "custom_metrics", {})
+        driver.now_ns = (START_S + second + 1) * NS + second % 3 * 1_000
+        driver.tick()
+        rates_hz.append(driver.observer("node1").traffic.topics[Topic.CUSTOM_METRICS].rate_hz)
+
+    assert {round(60 * rate_hz) for rate_hz in rates_hz[10:]} == {12}
 
 
 def test_subscription_is_confirmed_by_messages_or_their_absence() -> None:
