@@ -7,7 +7,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.diagnosis.incidents.episodes import Episode, Item, episodes, main_episode, repeats
+from helios_desktop.core.diagnosis.incidents.episodes import Episode, Item, episodes, repeats
 from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.diagnosis.rules.rule import Scope
 from helios_desktop.core.model.event import Event, sanitize_line
@@ -66,18 +66,19 @@ def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False,
         writes: A sentence about the current state of writes, to say instead of an ongoing outage's effect.
     """
     line = _line(incident, last_ns, is_open=is_open, writes=writes)
+    first = plain_row(line.first_episode, last_ns, is_open=is_open)
     return replace(
         plain_row(incident, last_ns, is_open=is_open),
-        at_ns=line.first.at_ns,
-        duration=line.first.duration,
-        state=line.first.state,
+        at_ns=first.at_ns,
+        duration=first.duration,
+        state=first.state,
         sentence=as_sentence(line.text, *incident.names),
         summary=sanitize_line(line.timed_text),
     )
 
 
 class _Line(NamedTuple):
-    first: IncidentRow
+    first_episode: Incident
     text: str
     timed_text: str
 
@@ -100,7 +101,7 @@ def _line(incident: Incident, last_ns: EpochNs, *, is_open: bool, writes: str = 
     now = f". {writes.removesuffix('.')}" if writes else ""
     rest = present + now + past + count if past else present + count + now
     return _Line(
-        first=plain_row(named[0].incident, last_ns, is_open=is_open),
+        first_episode=named[0].incident,
         text=text_of(first, is_timed=False) + rest,
         timed_text=text_of(first) + rest,
     )
@@ -138,8 +139,7 @@ def episode_rows(row: IncidentRow) -> list[IncidentRow]:
 
 def with_title(incident: Incident) -> Incident:
     """Return the incident with the title to store: that of its main episode, and its line."""
-    _first, line, timed_line = _line(incident, incident.active_ns, is_open=True)
-    episode = main_episode(incident).incident
+    episode, line, timed_line = _line(incident, incident.active_ns, is_open=True)
     title = episode.title if episode.cause else Title(line, line, timed_line)
     return replace(incident, title=replace(title, line=line, timed_line=timed_line))
 
