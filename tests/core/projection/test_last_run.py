@@ -13,6 +13,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.timeline.row import Row
 from tests.support.reducer_driver import NS, THREE, ReducerDriver, types
 from tests.support.timelines import build_live_timeline, rows_of
+from tests.tiers import slow_except
 
 DAY_S = 86_400
 OTHERS = ("stage1", "stage2", "stage3")
@@ -119,7 +120,7 @@ def test_nothing_is_current_before_the_first_status(away_s: float) -> None:
     assert driver.state.health.leader == "node1"
 
 
-@pytest.mark.parametrize("order", [*ORDERS, "a", "b"])
+@pytest.mark.parametrize("order", slow_except([*ORDERS, "a", "b"], "abc", "cba", "b"))
 @pytest.mark.parametrize(
     ("fields", "warning"), [({"term": 1}, "cluster_reset"), ({"members": OTHERS}, "unknown_members")]
 )

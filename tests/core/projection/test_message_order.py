@@ -21,6 +21,7 @@ from tests.support.reducer_driver import NS, START_S, ReducerDriver
 from tests.support.spec_messages import GATEWAY, SpecDriver, reconnect
 from tests.support.spec_server import EXAMPLES
 from tests.support.timelines import build_live_timeline, recorded_timeline, rows_of
+from tests.tiers import slow_except
 
 TYPES = ("status", "latency", "uptime", "snapshot", "custom_metrics", "error")
 FOLLOWER = {"state": "Follower", "leader": "node2"}
@@ -132,7 +133,7 @@ def test_overtaken_uptime_is_dated_by_its_timestamp() -> None:
 
 
 @pytest.mark.parametrize("loses_connection", [True, False])
-@pytest.mark.parametrize("delay_s", [10, 60, 400])
+@pytest.mark.parametrize("delay_s", slow_except([10, 60, 400], 10, 60))
 def test_late_uptime_dates_a_restart(delay_s: int, loses_connection: bool) -> None:
     driver = SpecDriver()
     driver.frame(GATEWAY, "uptime", {"current_uptime": "2h", "total_sessions": 3})

@@ -25,6 +25,7 @@ from tests.support.qt.graphs import (
     run,
     stack,
 )
+from tests.tiers import slow_except
 
 
 @pytest.fixture(autouse=True)
@@ -211,7 +212,7 @@ def test_move_repaints_only_cursor_and_card(panel: GraphsPanel) -> None:
 
 @pytest.mark.parametrize("key", ["latency", "commit_rate"])
 @pytest.mark.parametrize("is_zoomed", [False, True])
-@pytest.mark.parametrize("is_enlarged", [False, True])
+@pytest.mark.parametrize("is_enlarged", slow_except([False, True], False))
 def test_no_figure_appears_twice(panel: GraphsPanel, key: str, is_zoomed: bool, is_enlarged: bool) -> None:
     if is_zoomed:
         panel.range.select(START_S + 10, START_S + 30)

@@ -55,6 +55,7 @@ from tests.support.spec_server import latency_example
 from tests.support.systems import posix_files, sets_time_zone
 from tests.support.timelines import build_live_timeline, rows_of
 from tests.support.waiting import until
+from tests.tiers import slow_except
 
 MEMBERSHIP = Query(frozenset({RowKind.MEMBERSHIP}))
 AT_NS = 1_700_000_000_000_000_000
@@ -90,7 +91,8 @@ def open_dialog(
 
 
 async def save(dialog: ExportDialog, path: Path) -> None:
-    user.fill(dialog.path, str(path))
+    user.fill(dialog.path, "")
+    dialog.path.insert(str(path))  # as by pasting: typing a long path is slow
     user.click(dialog.save_button)
     await wait_for_tasks()
 
@@ -666,11 +668,14 @@ async def test_bare_name_is_completed(
 
 
 @posix_files
-@pytest.mark.parametrize("suffix", [".csv", ".html", ".helios"])
+@pytest.mark.parametrize("suffix", slow_except([".csv", ".html", ".helios"], ".helios"))
 @pytest.mark.parametrize(
     ("name", "error"),
-    [("pipe", "it is a device or a pipe"), ("missing/a", "the folder does not exist"), ("x" * 300, "too long")],
-    ids=["pipe", "missing", "long"],
+    [
+        pytest.param("pipe", "it is a device or a pipe", id="pipe"),
+        pytest.param("missing/a", "the folder does not exist", id="missing"),
+        pytest.param("x" * 300, "too long", id="long", marks=pytest.mark.slow),
+    ],
 )
 async def test_all_formats_check_the_path_alike(
     qtbot: QtBot, replay: Replay, tmp_path: Path, suffix: str, name: str, error: str

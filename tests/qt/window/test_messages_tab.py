@@ -13,6 +13,7 @@ from tests.support.qt import user
 from tests.support.qt.fakes import show
 from tests.support.qt.steps import wait_for_timeline
 from tests.support.waiting import until
+from tests.tiers import slow_except
 
 
 @pytest.fixture
@@ -128,7 +129,7 @@ async def test_tab_is_remembered_per_cluster(window: MainWindow, live: FakeClust
         assert tabs.shows_messages is shows_messages
 
 
-@pytest.mark.parametrize("width", [800, 1280, 1920])
+@pytest.mark.parametrize("width", slow_except([800, 1280, 1920], 1280))
 async def test_header_stays_still(window: MainWindow, live: FakeCluster, width: int) -> None:
     timeline = window.panels.timeline
     header = timeline.header

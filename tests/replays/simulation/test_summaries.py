@@ -32,6 +32,7 @@ from helios_protocol.timestamps import NS
 from tests.replays.simulation.gateway import DIALECTS
 from tests.replays.simulation.sleeps import PlannedFault, PlannedRun, SleepPlan
 from tests.support.examples import examples
+from tests.tiers import slow_except
 
 SAME_NS: Final = 6 * NS
 """A status interval and a margin. Times that are this close count as equal."""
@@ -158,6 +159,6 @@ def test_texts_agree_with_their_rows(seed: int, dialect: str, nodes: int, watche
     check_story(SleepPlan(seed, 0, dialect=dialect, nodes=nodes, watches_all=watches_all))
 
 
-@pytest.mark.parametrize("seed", [1, 2])
+@pytest.mark.parametrize("seed", slow_except([1, 2], 1))
 def test_sample(seed: int) -> None:
     assert check_story(SleepPlan(seed, 0, dialect="ours", watches_all=True)) > 1
