@@ -315,7 +315,7 @@ def causes_of(outage: Outage, faults: Sequence[Fault]) -> list[Fault]:
     """Return the faults to name as an outage's cause: those of nodes, or else what was seen of the whole cluster."""
     concurrent_faults = [fault for fault in faults if is_during(fault, outage) and _can_explain(fault)]
     causes = [fault for fault in concurrent_faults if not is_effect(fault)]
-    if all(fault.is_begin_seen and fault.since_ns > outage.began_ns.latest + JOIN_NS for fault in causes):
+    if all(_began_later(fault, outage) for fault in causes):
         return list(filter(is_effect, concurrent_faults))  # faults that started later cannot be the cause
     # The earliest possible start can be long before, so prefer the faults that were still there at the latest.
     return [fault for fault in causes if _end_ns(fault) >= outage.began_ns.latest - JOIN_NS] or causes
@@ -329,7 +329,13 @@ def is_during(fault: Fault, outage: Outage) -> bool:
         until_ns = outage.lasted_until_ns + JOIN_NS  # nothing shows that it went on
     else:
         until_ns = outage.ended_ns
+    if _began_later(fault, outage) and fault.since_ns >= until_ns:
+        return False  # for example, the election that ends an outage can be the first of an unstable leadership
     return fault.since_ns <= until_ns and outage.began_ns.earliest - JOIN_NS <= _end_ns(fault)
+
+
+def _began_later(fault: Fault, outage: Outage) -> bool:
+    return fault.is_begin_seen and fault.since_ns > outage.began_ns.latest + JOIN_NS
 
 
 def repeats(fault: Fault, outage: Outage) -> bool:

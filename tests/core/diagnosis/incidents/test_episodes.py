@@ -1,6 +1,15 @@
 """Tests for dividing an incident into episodes. `test_summaries.py` has the properties."""
 
+from hypothesis import example, given
+from hypothesis import strategies as st
+
+from helios_desktop.core.diagnosis.incidents.episodes import causes_of
 from helios_desktop.core.diagnosis.incidents.rows import episode_rows, incident_row
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.fault import Fault
+from helios_desktop.core.model.outage import Outage
+from helios_desktop.core.model.times import TimeBounds
+from helios_protocol.timestamps import NS
 from tests.core.diagnosis.health.spec_cluster import FakeSpecCluster, address_of
 
 
@@ -16,3 +25,16 @@ def test_pause_after_a_membership_change_names_its_election() -> None:
 
     assert [fault.cause for fault in incident.faults] == ["membership_change"]
     assert election.sentence.startswith("Leadership moved from node1 to node2; writes may have paused")
+
+
+@given(st.integers(-5, 5), st.booleans())
+@example(after_end_s=0, is_begin_seen=True)  # the election that ends the outage starts an unstable leadership
+def test_fault_that_began_with_the_recovery_is_no_cause(after_end_s: int, is_begin_seen: bool) -> None:
+    outage = Outage(TimeBounds(98 * NS, 100 * NS), lasted_until_ns=109 * NS, ended_ns=110 * NS)
+    down = Fault(cause="stopped", node="node2", since_ns=80 * NS, until_ns=110 * NS, severity=Severity.WARNING)
+    later = Fault(
+        cause="flapping", since_ns=(110 + after_end_s) * NS, is_begin_seen=is_begin_seen, severity=Severity.WARNING
+    )
+    may_overlap = after_end_s < 0 or (after_end_s == 0 and not is_begin_seen)
+
+    assert causes_of(outage, [down, later]) == ([down, later] if may_overlap else [down])
