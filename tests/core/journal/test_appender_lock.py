@@ -3,11 +3,14 @@
 import asyncio
 import os
 import signal
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
 from helios_desktop.core.journal.appender import JournalAppender
+from helios_desktop.core.journal.files import check_recording
 from helios_desktop.core.journal.writer_thread import OpenResult
 from helios_desktop.core.system.files import WriterLock
 from tests.core.journal.recording import a_run, read, recording
@@ -51,6 +54,25 @@ async def test_lock_is_released_when_its_process_is_killed(tmp_path: Path) -> No
         async with recording(JournalAppender(path, a_run())) as live:
             live.record(*live.stream.frames(5))
             await until(lambda: live.appender.status.last_event == live.stream.next_event - 1)
+
+
+def query_in_another_program(path: Path) -> None:
+    """Like the `sqlite3` shell, this deletes the write-ahead log afterwards, unless somebody has the file locked."""
+    script = "import sqlite3, sys; file = sqlite3.connect(sys.argv[1]); file.execute('SELECT 1 FROM run'); file.close()"
+    subprocess.run([sys.executable, "-c", script, path], check=True)
+
+
+async def test_recording_continues_after_we_and_another_program_read_the_journal(tmp_path: Path) -> None:
+    path = tmp_path / "a.journal"
+    async with recording(JournalAppender(path, a_run())) as live:
+        live.record(*live.stream.frames(5))
+        await live.recorded()
+        check_recording(path)
+        query_in_another_program(path)
+
+        live.record(*live.stream.frames(5))
+        await live.recorded()
+        assert len(read(path)) == 10
 
 
 async def test_recorder_can_be_closed_after_open_was_cancelled(tmp_path: Path) -> None:
