@@ -143,13 +143,13 @@ def _unmeasured_impact(incident: Incident, *, is_lasting: bool) -> Statement:
     if not incident.wrote:
         reason = f"No writes {'have been' if is_lasting else 'were'} seen during this period."
         return Statement("Unknown.", reason if is_complete else "", _WRITE_STATUS)
-    return _without_interruption(incident, is_lasting=is_lasting, is_complete=is_complete)
+    return _without_interruption(incident, is_lasting=is_lasting)
 
 
-def _without_interruption(incident: Incident, *, is_lasting: bool, is_complete: bool) -> Statement:
+def _without_interruption(incident: Incident, *, is_lasting: bool) -> Statement:
     if incident.unknown_s >= NOTICEABLE_S:
-        what = f"Unknown for {'about' if is_complete else 'at least'} {age_text(incident.unknown_s * NS)}."
-        return Statement(what, "Otherwise, no outage was seen.", _WRITE_STATUS)
+        # The seconds are counted for the whole incident, so they can exceed the length of an episode.
+        return Statement("Partly unknown.", "No outage was seen.", _WRITE_STATUS)
     if incident.new_leader or any(clue.kind == ELECTED_CLUE for clue in incident.clues):
         return Statement("No outage was seen.", "A brief outage during the election may have been missed.")
     if not incident.is_begin_seen:

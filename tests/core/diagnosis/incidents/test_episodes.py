@@ -1,12 +1,17 @@
 """Tests for dividing an incident into episodes. `test_summaries.py` has the properties."""
 
+from datetime import UTC
+
 from hypothesis import example, given
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
-from helios_desktop.core.diagnosis.incidents.episodes import causes_of
+from helios_desktop.core.diagnosis.incidents.episodes import causes_of, episode_about
+from helios_desktop.core.diagnosis.incidents.impact_text import impact_of
 from helios_desktop.core.diagnosis.incidents.rows import episode_rows, incident_row
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.fault import Fault
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.outage import Outage
 from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.timestamps import NS
@@ -38,3 +43,16 @@ def test_fault_that_began_with_the_recovery_is_no_cause(after_end_s: int, is_beg
     may_overlap = after_end_s < 0 or (after_end_s == 0 and not is_begin_seen)
 
     assert causes_of(outage, [down, later]) == ([down, later] if may_overlap else [down])
+
+
+def test_impact_does_not_give_a_fault_the_unknown_time_of_the_others() -> None:
+    first = Fault(cause="stopped", node="node1", since_ns=100 * NS, until_ns=140 * NS, severity=Severity.WARNING)
+    second = replace(first, node="node2", since_ns=150 * NS, until_ns=164 * NS)
+    incident = Incident(
+        subject="health", opened_ns=100 * NS, is_closed=True, faults=(first, second), wrote=True, unknown_s=25
+    )
+    episode = episode_about(incident, second).incident
+
+    impact = impact_of(episode, FakeSpecCluster().state, UTC, 14 * NS, is_lasting=False)
+
+    assert (impact.sentence, impact.more) == ("Write status partly unknown.", "No outage was seen.")
