@@ -162,7 +162,10 @@ async def test_from_a_spike_to_its_message(window: MainWindow) -> None:
 
 
 @pytest.mark.slow
-async def test_selection_survives_new_rows_and_export(window: MainWindow, night: FakeCluster) -> None:
+async def test_selection_survives_new_rows_and_export(
+    window: MainWindow, night: FakeCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HOME", "/home/example")  # the export dialog shows the folder
     header = window.panels.timeline.header
     click_row(window, "3 times")
     user.press(window, "Down")
