@@ -49,7 +49,7 @@ class WindowTour(Tour):
             raise ExportError("The window has nothing to export.")
         confirmations: list[str] = []
         dialog.written.connect(lambda message, _path: confirmations.append(message))
-        dialog.path.setText(str(TIMELINE))
+        dialog.path.setText(str(TIMELINE.absolute()))  # a relative path would start at the suggested folder
         dialog.save_button.click()
 
         await self._wait_for("the export", lambda _state: not dialog.is_writing)

@@ -159,7 +159,9 @@ TOUR = ["--demo", "--or-terminal"]
 @needs_qt
 @pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
 def test_tour_saves_screenshot(tmp_path: Path) -> None:
-    code, out, err = run(["-m", "helios_desktop", *TOUR], {}, tmp_path)
+    home = tmp_path / "home"  # the export dialog suggests this folder, but the files belong in the working directory
+    home.mkdir()
+    code, out, err = run(["-m", "helios_desktop", *TOUR], {"HOME": str(home)}, tmp_path)
 
     assert code == 0, err
     assert out.startswith("Cannot open a window")
