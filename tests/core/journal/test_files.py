@@ -303,3 +303,15 @@ def test_huge_value_of_a_refused_file_is_not_salvaged(tmp_path: Path) -> None:
     with closing(sqlite3.connect(path := tmp_path / "a.journal")) as connection:
         connection.execute(f"CREATE VIEW meta (key, value) AS SELECT 'cluster', zeroblob({MAX_VALUE_BYTES + 1})")
     assert list(salvage_meta(path)) == []
+
+
+def test_empty_journal_is_refused_and_keeps_its_write_ahead_log(tmp_path: Path) -> None:
+    path = tmp_path / "a.journal"
+    path.touch()
+    log = tmp_path / "a.journal-wal"
+    log.write_bytes(b"recorded data")
+
+    with pytest.raises(RecordingError, match="is empty"):
+        open_reader(path)
+
+    assert log.read_bytes() == b"recorded data"
