@@ -239,6 +239,8 @@ class ClusterHealth(Struct, frozen=True, gc=False):
         since_ns: The time the cluster entered this level, as far as observed.
         writes: The write availability.
         writes_text: A message describing `writes`, such as `No writes for 40 s.`
+        is_second_hand: Whether `writes` is WORKING only because a minority of followers receives commits. They may be
+            catching up, so no text may say that writes work.
         has_leader: Whether there is a leader, or None if unknown.
         leader: The leader's name, or None if there is no leader or its name is unknown.
         leader_since_ns: The time the leader was elected, or None if the election was not observed.
@@ -252,7 +254,7 @@ class ClusterHealth(Struct, frozen=True, gc=False):
             metrics, or "". It may include advice.
         is_partial: Whether only part of the cluster is visible and that part is healthy. The level is then UNKNOWN, and
             the headline describes what is known.
-        is_available: Whether a partly monitored cluster is committing steadily, which proves that it has a quorum.
+        is_available: Whether the leader or a quorum of a partly monitored cluster shows steady commits.
     """
 
     level: Health = Health.UNKNOWN
@@ -261,6 +263,7 @@ class ClusterHealth(Struct, frozen=True, gc=False):
     since_ns: EpochNs | None = None
     writes: Writes = Writes.UNKNOWN
     writes_text: str = "Write status unknown."
+    is_second_hand: bool = False
     has_leader: bool | None = None
     leader: str | None = None
     leader_since_ns: EpochNs | None = None
