@@ -6,11 +6,12 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.diagnosis.incidents.rows import incident_row
+from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.timeline.fault_rows import rows_of_incident
 from helios_desktop.core.timeline.historical_health import fault_phrases
 from helios_desktop.core.timeline.incident_description import describe_incident
 from tests.support.incidents import incident_of, stored_sentence
-from tests.support.reducer_driver import replay_capture
+from tests.support.reducer_driver import STOPPED, replay_capture, three_node_driver
 
 
 def test_incident_names_the_same_node_as_the_headline(captures: Path) -> None:
@@ -35,3 +36,17 @@ def test_incident_names_the_same_node_as_the_headline(captures: Path) -> None:
 )
 def test_title_uses_a_plural_verb(observed: tuple[str, ...], sentence: str) -> None:
     assert stored_sentence(incident_of("no_quorum_seen", detail="no leader", observed=observed)) == sentence
+
+
+def test_nodes_that_are_down_cannot_have_a_quorum() -> None:
+    driver = three_node_driver()
+    driver.beat_with_contacts()
+    for node in ("node1", "node2"):
+        driver.frame(node, "error", STOPPED)
+        driver.phase(node, Phase.BACKOFF, Cause.REFUSED)
+
+    for term in range(2, 8):
+        driver.wait(5)
+        driver.status("node3", "Candidate", term, leader="")
+
+    assert driver.state.health.text == "node3 has no leader. node1 and node2 are down. Writes are probably stopped."
