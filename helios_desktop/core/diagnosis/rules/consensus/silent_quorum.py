@@ -1,8 +1,8 @@
 """Detect probable quorum loss: fewer than a quorum of members respond, and nothing has been committed since.
 
 The finding is critical but unconfirmed, since it may be just the gateways that are down. Any commit clears it.
-If the cluster was idle, the alert becomes critical only after 15 s. That delay is skipped if the responding members
-report being blocked.
+If no steady commits were seen before, alerts mention it only after 15 s. That delay is skipped if the responding
+members report being blocked.
 """
 
 from collections.abc import Iterator
