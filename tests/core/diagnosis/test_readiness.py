@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from helios_desktop.core.diagnosis.health.evidence import Evidence
-from helios_desktop.core.diagnosis.readiness import STABILIZATION_S, Readiness, link_doubts, next_readiness
+from helios_desktop.core.diagnosis.readiness import STABILIZATION_S, Readiness, find_doubts, next_readiness
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_protocol.timestamps import NS
@@ -19,12 +19,13 @@ class Cluster(FakeSpecCluster):
     """A cluster whose readiness is updated at each tick."""
 
     readiness = Readiness()
+    allows_idle = False
 
     def see(self, observation: Observation) -> tuple[Event, ...]:
         """Apply an observation."""
         events = super().see(observation)
         if observation.kind is Kind.TICK:
-            self.readiness = next_readiness(self.readiness, self.state)
+            self.readiness = next_readiness(self.readiness, self.state, allows_idle=self.allows_idle)
         return events
 
 
@@ -54,6 +55,31 @@ def test_interruption_restarts_period(interrupt: Callable[[Cluster], None]) -> N
     cluster.run(10)
 
     assert (before.is_ready, during.is_ready, cluster.readiness.is_ready) == (True, False, True)
+
+
+def test_commit_before_the_period_is_not_enough() -> None:
+    cluster = Cluster(writes=0)
+    cluster.elect("node2", 2)
+
+    cluster.write(1, 0, 0, 0, 0)  # the new leader's empty entry
+    after_election = cluster.readiness
+    cluster.write(1)
+
+    assert after_election.blockers[0].startswith("No recent commit")
+    assert cluster.readiness.is_ready
+
+
+@pytest.mark.parametrize("allows_idle", [False, True])
+def test_stall_is_never_ready(allows_idle: bool) -> None:
+    cluster = Cluster()
+    cluster.allows_idle = allows_idle
+
+    cluster.write(0)
+    at_first = cluster.readiness
+    cluster.write(0)
+
+    assert at_first.is_ready is allows_idle
+    assert cluster.readiness.blockers == ("Commits have stopped.",)
 
 
 def test_lost_connection_blocks_at_once() -> None:
@@ -112,19 +138,19 @@ def test_first_status_of_the_leader_puts_a_link_in_doubt(latency: dict[str, obje
 
     state = EditedGoCluster(edit).fake.monitor.state
 
-    assert link_doubts(Evidence(state)) == doubts
+    assert find_doubts(Evidence(state)) == doubts
     assert set(doubts) <= set(next_readiness(Readiness(), state).blockers)
 
 
 def test_missing_link_between_followers_is_in_doubt_at_once() -> None:
     cluster = FakeEtcdCluster()
-    assert link_doubts(Evidence(cluster.state)) == []
+    assert find_doubts(Evidence(cluster.state)) == []
 
     cluster.change("b", cut="c")
     cluster.change("c", cut="b")
     cluster.run(2)
 
-    assert link_doubts(Evidence(cluster.state)) == [f"{node} is not connected to every peer." for node in "bc"]
+    assert find_doubts(Evidence(cluster.state)) == [f"{node} is not connected to every peer." for node in "bc"]
 
 
 @pytest.mark.parametrize(

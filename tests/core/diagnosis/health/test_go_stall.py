@@ -39,7 +39,7 @@ def test_connecting_during_the_stall_shows_no_progress() -> None:
     rates = driver.series.get(SeriesKey("commit_rate", "", "value"))
     assert rates is not None
     assert not rates.values.any()
-    assert follow(driver, range(140, 200, 6))[-1].is_available
+    assert follow(driver, range(140, 200, 6))[-1].headline == "node1 is receiving commits"
 
 
 def test_fall_is_a_stall_although_entries_were_applied_just_before() -> None:
