@@ -32,17 +32,16 @@ def test_pause_after_a_membership_change_names_its_election() -> None:
     assert election.sentence.startswith("Leadership moved from node1 to node2; writes may have paused")
 
 
-@given(st.integers(-5, 5), st.booleans())
-@example(after_end_s=0, is_begin_seen=True)  # the election that ends the outage starts an unstable leadership
-def test_fault_that_began_with_the_recovery_is_no_cause(after_end_s: int, is_begin_seen: bool) -> None:
+@given(st.integers(-5, 5), st.sampled_from(("flapping", "stopped")))
+@example(after_end_s=-1, cause="flapping")  # the election that ends the outage starts an unstable leadership
+def test_later_fault_is_named_only_if_it_lost_a_node_during_the_outage(after_end_s: int, cause: str) -> None:
     outage = Outage(TimeBounds(98 * NS, 100 * NS), lasted_until_ns=109 * NS, ended_ns=110 * NS)
     down = Fault(cause="stopped", node="node2", since_ns=80 * NS, until_ns=110 * NS, severity=Severity.WARNING)
-    later = Fault(
-        cause="flapping", since_ns=(110 + after_end_s) * NS, is_begin_seen=is_begin_seen, severity=Severity.WARNING
-    )
-    may_overlap = after_end_s < 0 or (after_end_s == 0 and not is_begin_seen)
+    later = Fault(cause=cause, node="node3" if cause == "stopped" else "", since_ns=(110 + after_end_s) * NS)
+    incident = Incident(subject="health", opened_ns=80 * NS, faults=(down, later), outages=(outage,))
+    was_lost = cause == "stopped" and later.since_ns < outage.lasted_until_ns
 
-    assert causes_of(outage, [down, later]) == ([down, later] if may_overlap else [down])
+    assert causes_of(outage, incident.faults, incident) == ([down, later] if was_lost else [down])
 
 
 def test_impact_does_not_give_a_fault_the_unknown_time_of_the_others() -> None:
