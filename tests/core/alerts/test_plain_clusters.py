@@ -3,10 +3,10 @@
 import pytest
 
 from helios_desktop.core.model.observation import Cause
+from tests.core.diagnosis.health.spec_cluster import FIVE, FakeSpecCluster, address_of
 from tests.replays.judging.statements import Notification
 from tests.replays.lab.replay import replay_with_history
 from tests.support.reducer_driver import THREE
-from tests.core.diagnosis.health.spec_cluster import FIVE, FakeSpecCluster, address_of
 
 pytestmark = pytest.mark.slow
 
