@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from helios_desktop.core.model.health import LOST
 from tests.replays.judging import checks
 from tests.replays.judging.statements import FinalFault, History, Notification, Period, Row, StatedOutage
-from tests.replays.sequences.plan import BLOCKED_KINDS, LOST_KINDS, REPORT_S, SequenceTruth, TrueFault
+from tests.replays.sequences.plan import BLOCKED_KINDS, LOST_KINDS, REPORT_S, SequenceTruth, TrueFault, TrueOutage
 from tests.tools.lab.declaration import EFFECTS
 
 NEAR_S: Final = 3
@@ -26,6 +26,7 @@ LONG_SLOWNESS_S: Final = 90
 SHORT_SLOWNESS_S: Final = 45
 """Disk slowness totalling less than this within two minutes must not trigger an alert."""
 
+_STALL: Final = "commits_stopped"
 _STOPPED: Final = frozenset({"stopped", "crash_loop"})
 _CUT: Final = frozenset({"partitioned", "broken_link", "packet_loss"})
 CAUSES: Final = {
@@ -121,6 +122,14 @@ def _false_statements(truth: SequenceTruth, row: Row) -> Iterator[str]:
     def faults(node: str, *kinds: str) -> list[TrueFault]:
         return [fault for fault in truth.faults if fault.node == node and fault.kind in kinds]
 
+    def is_evidently_down(node: str) -> bool:
+        return is_settled([fault for fault in faults(node, *LOST_KINDS) if round(row.at) not in fault.hidden_s])
+
+    if any(claim.cause == _STALL for claim in row.findings):
+        recent_seconds = range(round(row.at) - SETTLE_S, round(row.at) + 1)
+        if all(_shows_commits(truth, at) for at in recent_seconds):
+            yield "commits have stopped"
+
     # “Does not respond” leaves open that only the gateway is down, so commits do not contradict it.
     silent = {node for claim in row.findings if claim.cause == "silent" for node in claim.nodes}
     lost_nodes = {node for node, reachability in row.members.items() if reachability in LOST} - silent
@@ -128,11 +137,24 @@ def _false_statements(truth: SequenceTruth, row: Row) -> Iterator[str]:
     is_false = {"working": is_settled(truth.outages) or is_majority_lost, "stopped": not is_recent(truth.outages)}
     disturbed_nodes = {node for node in row.members if is_recent(faults(node, *LOST_KINDS, "loss"))}
     disturbed_nodes |= {node for node in silent if is_recent(faults(node, *BLOCKED_KINDS))}
-    return checks.false_statements(
+    yield from checks.false_statements(
         row,
         is_writes_false=is_false.get(row.writes, False),
         up=row.members.keys() - disturbed_nodes,
-        down=[node for node in row.members if is_settled(faults(node, *LOST_KINDS))],
+        down=list(filter(is_evidently_down, row.members)),
+    )
+
+
+def _shows_commits(truth: SequenceTruth, at: int) -> bool:
+    """Return whether the cluster was committing, and a monitored member took part."""
+    return at not in truth.blind_s and not any(true.since <= at < true.until for true in truth.outages)
+
+
+def _is_told_as_stall(history: History, outage: TrueOutage) -> bool:
+    """Return whether the outage could only be reported as “Commits have stopped”, and was, for most of its length."""
+    stalls = (claim for claim in history.faults if claim.cause == _STALL)
+    return outage.looks_idle and any(
+        claim.since <= outage.since + SETTLE_S and outage.until - SETTLE_S <= claim.until for claim in stalls
     )
 
 
@@ -175,6 +197,10 @@ def _false_faults(truth: SequenceTruth, history: History, wrong: list[FinalFault
                 true.since < claim.since - SETTLE_S < true.until - SETTLE_S for true in truth.outages
             ):
                 yield Judgment(Verdict.INVENTED, claim)
+        elif claim.cause == _STALL:
+            seconds = range(round(claim.since), round(min(claim.until, truth.end)))
+            if sum(_shows_commits(truth, at) for at in seconds) > REPORT_S:
+                yield Judgment(Verdict.INVENTED, claim)
         elif claim.cause in _EFFECTS:
             if not any(claim.overlaps(period, LONG_S) for period in (*_member_faults(truth), *truth.outages)):
                 yield Judgment(Verdict.INVENTED, claim)
@@ -190,7 +216,7 @@ def _false_faults(truth: SequenceTruth, history: History, wrong: list[FinalFault
 
 
 def _wrong_outages(truth: SequenceTruth, history: History) -> Iterator[Judgment]:
-    visible = [true for true in truth.outages if true.is_visible]
+    visible = [true for true in truth.outages if true.is_visible and not _is_told_as_stall(history, true)]
     yield from (Judgment(Verdict.ABSENT_OUTAGE, true) for true in checks.absent_outages(history, visible))
     for true in visible:
         claims = [claim for claim in history.outages if claim.overlaps(true)]
@@ -225,9 +251,10 @@ def _wrong_alerts(truth: SequenceTruth, history: History) -> Iterator[Judgment]:
         if fault.is_visible and is_long and not _is_announced(truth, history, fault):
             yield Judgment(Verdict.NO_ALERT, fault)
     for outage in truth.outages:
-        is_alerted = checks.is_alerted(_alerts_during(history, outage), "critical")
+        level = "warning" if _is_told_as_stall(history, outage) else "critical"
+        is_alerted = checks.is_alerted(_alerts_during(history, outage), level)
         if outage.is_visible and outage.length_s >= LONG_S and not is_alerted:
-            yield Judgment(Verdict.NO_CRITICAL_ALERT, outage)
+            yield Judgment(Verdict.NO_CRITICAL_ALERT if level == "critical" else Verdict.NO_ALERT, outage)
     for alert in history.sent():
         if not _has_reason(truth, alert):
             yield Judgment(Verdict.FALSE_ALERT, f"{alert.level} at {alert.at:.0f} s")

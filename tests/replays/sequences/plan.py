@@ -30,12 +30,14 @@ _REST_S: Final = 5
 class TrueFault(Period):
     """An actual fault. The `stall` kind is a bug in the Go server.
 
-    `is_visible` is False if the fault is not observable through the monitored servers.
+    `is_visible` is False if the fault is not observable through the monitored servers. `hidden_s` are the seconds in
+    which a plain server's messages cannot tell the member from a healthy one.
     """
 
     kind: str
     node: str
     is_visible: bool = True
+    hidden_s: tuple[int, ...] = ()
 
     def __str__(self) -> str:
         return f"{self.kind} of {self.node or 'the cluster'} ({self.times})"
@@ -43,9 +45,14 @@ class TrueFault(Period):
 
 @dataclass(frozen=True)
 class TrueOutage(Period):
-    """An interval between two commits. `is_visible` is False if it could go unnoticed between reports."""
+    """An interval between two commits.
+
+    `is_visible` is False if it could go unnoticed between reports. `looks_idle` is True if a plain server would send
+    the same messages if its clients had stopped writing.
+    """
 
     is_visible: bool = True
+    looks_idle: bool = False
 
     def __str__(self) -> str:
         return f"outage of {self.length_s:.1f} s ({self.times})"

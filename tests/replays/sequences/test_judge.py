@@ -6,7 +6,7 @@ from typing import Any, Final
 
 import pytest
 
-from tests.replays.judging.statements import FinalFault, FinalIncident, History, Notification, Row, StatedOutage
+from tests.replays.judging.statements import Claim, FinalFault, FinalIncident, History, Notification, Row, StatedOutage
 from tests.replays.sequences.judge import Verdict, false_seconds, judge, mistakes
 from tests.replays.sequences.plan import SequenceTruth, TrueFault, TrueOutage
 
@@ -25,6 +25,12 @@ OTHERS: Final = (FinalFault(0, 41, "stopped", "n1"), FinalFault(82, 112, "slow_d
 OUTAGE: Final = StatedOutage(19, 42, 20, 23)
 FIRST: Final = Notification(4, "warning", nodes=("n1",))
 WORSE: Final = Notification(25, "critical", nodes=("n1", "n2"))
+STUCK_LEADER: Final = SequenceTruth(
+    (TrueFault(0, 30, "drop_received", "n1", is_visible=False),), (TrueOutage(0, 30, looks_idle=True),), end=200
+)
+STALL: Final = FinalFault(3, 33, "commits_stopped")
+STALL_ALERT: Final = Notification(14, "warning")
+UNREPORTED: Final = [Verdict.ABSENT_OUTAGE, Verdict.NO_CRITICAL_ALERT]
 
 
 def verdicts(
@@ -92,3 +98,38 @@ def test_statement_is_false_once_the_truth_has_settled(writes: str, n2: str, exp
 def test_writes_never_work_while_a_majority_is_called_lost() -> None:
     row = Row(22, "degraded", "working", members={"n1": "unreachable", "n2": "unreachable", "n3": "reachable"})
     assert mistakes(false_seconds(TRUTH, [row])) == ["false statement: writes work (1 s between 22 and 22 s)"]
+
+
+@pytest.mark.parametrize(
+    ("truth", "stalls", "alerts", "expected"),
+    [
+        (STUCK_LEADER, (STALL,), (STALL_ALERT,), []),
+        (STUCK_LEADER, (STALL,), (), [Verdict.NO_ALERT]),
+        (STUCK_LEADER, (), (STALL_ALERT,), UNREPORTED),
+        (STUCK_LEADER, (replace(STALL, since=15),), (STALL_ALERT,), UNREPORTED),
+        (STUCK_LEADER, (replace(STALL, until=15),), (STALL_ALERT,), UNREPORTED),
+        (STUCK_LEADER, (replace(STALL, until=math.inf),), (STALL_ALERT,), [Verdict.INVENTED]),
+        (replace(STUCK_LEADER, outages=(TrueOutage(0, 30),)), (STALL,), (STALL_ALERT,), UNREPORTED),
+        (replace(STUCK_LEADER, outages=()), (STALL,), (STALL_ALERT,), [Verdict.INVENTED]),
+        (replace(STUCK_LEADER, outages=(), blind_s=tuple(range(30))), (STALL,), (STALL_ALERT,), []),
+    ],
+    ids=["told", "no alert", "no row", "late", "short", "endless", "provable", "committing", "all watched cut off"],
+)
+def test_stall_warning_counts_only_for_an_outage_that_looks_idle(
+    truth: SequenceTruth, stalls: tuple[FinalFault, ...], alerts: tuple[Notification, ...], expected: list[Verdict]
+) -> None:
+    history = History((FinalIncident(0, 40, "", stalls),), alerts)
+    assert [judgment.verdict for judgment in judge(truth, history)] == expected
+
+
+def test_live_stall_warning_is_false_once_commits_have_resumed() -> None:
+    rows = [Row(at, "degraded", "idle", findings=(Claim("commits_stopped"),)) for at in range(12, 41)]
+    assert mistakes(false_seconds(STUCK_LEADER, rows)) == [
+        "false statement: commits have stopped (3 s between 38 and 40 s)"
+    ]
+
+
+def test_member_may_be_called_reachable_while_its_fault_is_hidden() -> None:
+    truth = SequenceTruth((TrueFault(0, 30, "drop_received", "n1", hidden_s=tuple(range(20))),), (), end=60)
+    rows = [Row(at, "healthy", "working", members={"n1": "reachable"}) for at in range(40)]
+    assert mistakes(false_seconds(truth, rows)) == ["false statement: n1 is reachable (10 s between 20 and 29 s)"]

@@ -62,10 +62,6 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
         "outage outside its range: outage of 20.0 to 25.0 s (-2 to 23 s) lasted 11.3 s",
     ],
     "seed 5": ["wrong time: node2 partitioned (105 to 163 s)"],
-    # A server of the guide reports neither who responds to it nor what waits.
-    "seed 7": ["false statement: node4 is reachable (19 s between 97 and 115 s)"],
-    "plain seed 17": ["false statement: node4 is reachable (11 s between 114 and 124 s)"],
-    "plain seed 25": ["false statement: node7 is reachable (18 s between 113 and 130 s)"],
     # After several restarts of the only node, the crash loop is still said to last at the end of the run.
     "plain seed 27": ["wrong time: node1 probably crash_loop (from 63 s)"],
     # The only node came back and failed again between two attempts to connect.

@@ -150,6 +150,7 @@ class SequenceRun(Run):
         commits = []
         last_commit = 0
         leaders = {}
+        led_members = {}
         for step in range(1, round((_CALM_S + end) / STEP_S) + 1):
             self.queue.run_until(self.start_s + step * STEP_S, None)
             for gateway in self.gateways.values():
@@ -161,11 +162,18 @@ class SequenceRun(Run):
                     leaders[round(commits[-1])] = leader.raft.id
             if step % round(1 / STEP_S) == 0:
                 self._monitor.tick()
+                led_members[round(self.queue.now - zero_s)] = self._led_members()
         outages = tuple(TrueOutage(since, until) for since, until in pairwise([*commits, end]) if until - since > 1)
         monitored_nodes = frozenset(gateway.node for gateway in self._monitor.gateways)
         truth = SequenceTruth(self._faults, outages, end, nodes=self.setup.nodes)
-        visibility = Visibility(truth, monitored_nodes, leaders, self.setup.dialect != "guide")
+        visibility = Visibility(
+            truth, monitored_nodes, leaders, led_members, reports_peers=self.setup.dialect != "guide"
+        )
         return Recording(visibility.marked(), wall_ns(zero_s), self._monitor.seen)
+
+    def _led_members(self) -> frozenset[str]:
+        running = (server.raft for server in self.cluster.servers.values() if server.is_responding)
+        return frozenset(raft.id for raft in running if raft and raft.leader)
 
     def _toggle(self, fault: TrueFault) -> None:
         self._active ^= {fault}
