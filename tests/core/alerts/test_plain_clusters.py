@@ -38,6 +38,10 @@ def test_errors_from_all_gateways_alert_as_early_as_from_two() -> None:
     assert alert.at <= sent(after_errors("node1", "node2"))[0].at
 
 
+def test_headline_says_that_the_gateways_are_up() -> None:
+    assert after_errors(*THREE).state.health.detail.startswith("The gateways are up, but return errors.")
+
+
 def test_errors_from_the_start_alert() -> None:
     assert texts(FakeSpecCluster(failing=THREE)) == [("critical", GATEWAYS_UP)]
 

@@ -253,3 +253,12 @@ def test_only_a_silent_member_has_a_silence(cause: str) -> None:
     health = health_from_rows(row, driver=three_node_driver()).health
 
     assert (health.members["node2"].silence is not None) is (cause == "silent")
+
+
+def test_follower_alone_did_not_show_that_writes_worked() -> None:
+    driver = SpecDriver(state="Follower", leader="node2")
+    driver.run(20)
+
+    health = historical_health(driver.state, driver.now_ns, [], ClusterState()).health
+
+    assert health.writes_text == "Commits were arriving."
