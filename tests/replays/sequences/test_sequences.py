@@ -57,10 +57,7 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     "seed 1": ["missed: partition of node1 (51 to 64 s)", "missed: freeze of node3 (55 to 73 s)"],
     # It was cut off during an outage, and its partition is dated from before that outage.
     # A single node behind a sidecar ends twice within 7 s, and later freezes before it is killed.
-    "seed 3": [
-        "wrong time: node1 probably crash_loop (from 73 s)",
-        "outage outside its range: outage of 20.0 to 25.0 s (-2 to 23 s) lasted 11.3 s",
-    ],
+    "seed 3": ["wrong time: node1 probably crash_loop (from 73 s)"],
     "seed 5": ["wrong time: node2 partitioned (105 to 163 s)"],
     # After several restarts of the only node, the crash loop is still said to last at the end of the run.
     "plain seed 27": ["wrong time: node1 probably crash_loop (from 63 s)"],
