@@ -496,11 +496,13 @@ class Restart(Struct, frozen=True, gc=False):
         after_ns: An exclusive lower bound on the time of the restart.
         old_uptime_ns: The uptime before the restart, or None if unknown.
         new_uptime_ns: The uptime after the restart, or None if unknown.
+        is_repeated: Whether the process is known to have started more than once since `after_ns`.
     """
 
     after_ns: EpochNs
     old_uptime_ns: DurationNs | None = None
     new_uptime_ns: DurationNs | None = None
+    is_repeated: bool = False
 
 
 class MemberReport(Struct, frozen=True, gc=False):

@@ -55,6 +55,7 @@ class Outage(Struct, frozen=True, gc=False):
         was_busy_before: Whether clients were writing right up to the outage. If so, the outage is measured from the
             last write before it to the first write after it.
         is_end_missed: Whether `ended_ns` is only the time at which monitoring stopped or resumed.
+        may_have_breaks: Whether a voter also ran unobserved during the outage, so that writes may have worked at times.
     """
 
     began_ns: TimeBounds
@@ -72,6 +73,7 @@ class Outage(Struct, frozen=True, gc=False):
     unobserved: tuple[str, ...] = ()
     was_busy_before: bool = False
     is_end_missed: bool = False
+    may_have_breaks: bool = False
 
     @property
     def is_proved(self) -> bool:
@@ -136,7 +138,7 @@ class Outage(Struct, frozen=True, gc=False):
         """The verb describing the impact on writes: `stopped`, `probably stopped` or `refused`."""
         if self.is_refused:
             return "refused"
-        if self.is_probable:
+        if self.is_probable or self.may_have_breaks:
             return "probably stopped"
         return "stopped"
 
