@@ -2,6 +2,8 @@
 
 from collections.abc import Iterator, Sequence
 
+from msgspec.structs import replace
+
 from helios_desktop.core.alerts.alert import OutageId, PastOutage
 from helios_desktop.core.alerts.urgency import is_held_back, unalerted_outages
 from helios_desktop.core.cluster.state import ClusterState
@@ -9,6 +11,7 @@ from helios_desktop.core.diagnosis.headline import is_quorum_at_risk
 from helios_desktop.core.diagnosis.incidents.episodes import episode_about, episodes
 from helios_desktop.core.diagnosis.incidents.rows import aside, named_episodes
 from helios_desktop.core.diagnosis.rules.catalog import RULES
+from helios_desktop.core.diagnosis.rules.consensus import commits_stopped
 from helios_desktop.core.diagnosis.rules.rule import Scope
 from helios_desktop.core.model.health import ClusterHealth, Finding, Writes
 from helios_desktop.core.model.incident import Incident
@@ -23,7 +26,8 @@ def describe_open_incident(incident: Incident, state: ClusterState) -> tuple[str
     """
     health = state.health
     named, _other_count = named_episodes(incident)
-    story = [episode.incident for episode in [episode for episode in named if episode.is_ongoing] or named[:1]]
+    current = [episode for episode in named if episode.is_ongoing] or named[:1]
+    story = [_without_outlasted_pauses(episode.incident) for episode in current]
     doubt = _doubt_about_writes(incident, health)
     writes = _writes_text(incident, health, doubt)
 
@@ -41,6 +45,13 @@ def describe_open_incident(incident: Incident, state: ClusterState) -> tuple[str
     return " ".join(filter(None, sentences)), tuple(_past_outages(incident, story))
 
 
+def _without_outlasted_pauses(episode: Incident) -> Incident:
+    """Drop the possible pauses of an ongoing stall, since "for up to 10 s" would suggest that it is over."""
+    if episode.cause != commits_stopped.RULE.name or episode.over_ns is not None:
+        return episode
+    return replace(episode, outages=tuple(outage for outage in episode.outages if outage.is_harmful))
+
+
 def _past_outages(incident: Incident, story: Sequence[Incident]) -> Iterator[PastOutage]:
     for outage in unalerted_outages(incident):
         is_told = any(outage in episode.outages and episode.outages[-1].ended_ns for episode in story)
@@ -49,9 +60,9 @@ def _past_outages(incident: Incident, story: Sequence[Incident]) -> Iterator[Pas
 
 
 def _doubt_about_writes(incident: Incident, health: ClusterHealth) -> Finding | None:
-    """Return the incident's current finding that writes may have stopped, or None if the write status is certain.
+    """Return the current finding that writes may have stopped, or None if the write status is certain.
 
-    Such a finding's text says what else could explain the observations.
+    Such a finding's text says what else could explain the observations. A stall counts even in another incident.
     """
     if health.writes not in (Writes.IDLE, Writes.UNKNOWN):
         return None
@@ -59,7 +70,8 @@ def _doubt_about_writes(incident: Incident, health: ClusterHealth) -> Finding | 
     causes = {span.cause for span in incident.spans if span.is_lasting}
     for finding in health.findings:
         rule = RULES[finding.cause]
-        if finding.cause in causes and rule.scope is Scope.EFFECT and (rule.mentions_writes or rule.shows_outage):
+        is_relevant = finding.cause in causes or rule.has_own_row
+        if is_relevant and rule.scope is Scope.EFFECT and (rule.mentions_writes or rule.shows_outage):
             return finding
     return None
 
@@ -70,12 +82,22 @@ def _writes_text(incident: Incident, health: ClusterHealth, doubt: Finding | Non
     if health.writes is Writes.WORKING or any(_opens_with_outage(part, health.writes) for part in parts):
         return ""
     if doubt is not None:
-        return "Write status unknown." if is_held_back(doubt.cause, doubt.severity) else doubt.text
+        return _doubt_text(doubt, parts)
     if any(map(_is_about_writes, parts)):
         return ""
 
     # "No writes for 14 s" would read like an outage, and the monitor may only just have started to watch.
     return "The cluster has a leader." if health.writes is Writes.IDLE else health.writes_text
+
+
+def _doubt_text(doubt: Finding, parts: Sequence[Incident]) -> str:
+    if is_held_back(doubt.cause, doubt.severity):
+        return "Write status unknown."
+
+    is_named = any(part.cause == doubt.cause and part.over_ns is None for part in parts)
+    if RULES[doubt.cause].has_own_row and not is_named:
+        return f"{doubt.headline}. {doubt.text}"
+    return doubt.text
 
 
 def _is_about_writes(episode: Incident) -> bool:

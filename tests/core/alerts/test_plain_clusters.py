@@ -2,7 +2,9 @@
 
 import pytest
 
+from helios_desktop.core.diagnosis.incidents.grouping import LONG_RUNNING_NS
 from helios_desktop.core.model.observation import Cause
+from helios_protocol.timestamps import NS
 from tests.core.diagnosis.health.spec_cluster import FIVE, FakeSpecCluster, address_of
 from tests.replays.judging.statements import Notification
 from tests.replays.lab.replay import replay_with_history
@@ -121,6 +123,27 @@ def test_stall_beside_a_lost_node_has_its_caveat() -> None:
 
     assert "One more failure" in sent(cluster)[0].text
     assert sent(cluster)[-1].text.endswith(STALL)
+
+
+def test_node_that_is_lost_during_an_old_stall_names_the_stall() -> None:
+    cluster = FakeSpecCluster()
+    cluster.writes = 0
+    cluster.run(LONG_RUNNING_NS // NS + 30)
+
+    cluster.fail(["node3"])
+    cluster.run(15)
+
+    assert sent(cluster)[-1].text == f"node3 is not responding. Commits have stopped. {STALL}"
+
+
+def test_stall_that_outlasts_an_election_has_no_upper_limit() -> None:
+    cluster = FakeSpecCluster()
+    cluster.writes = 0
+    cluster.elect("node2", 2)
+    cluster.run(25)
+
+    assert cluster.state.open_incidents[0].outages
+    assert texts(cluster) == [("warning", f"Commits have stopped. {STALL}")]
 
 
 def test_outage_after_a_stall_alerts() -> None:
