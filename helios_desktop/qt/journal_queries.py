@@ -4,19 +4,21 @@ import sqlite3
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeVar
+from typing import Final, TypeVar
 
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.system.threads import in_thread
 
+RETRY_S: Final = 2.0
+"""Delay before another attempt to read a file that could not be read."""
 T = TypeVar("T")
 
 
 class JournalQueries:
     """Lazily opened `JournalReader` for the journal or recording at `path`.
 
-    The file is reopened if it has been replaced. Not thread-safe. Call `close` when done.
+    The file is reopened if it has been replaced, or if its reader is outdated. Not thread-safe. Call `close` when done.
     """
 
     def __init__(self, path: Path) -> None:
@@ -38,7 +40,7 @@ class JournalQueries:
             raise sqlite3.ProgrammingError("the file is closed")
         found = self.path.stat()
         inode = (found.st_dev, found.st_ino)
-        if self._reader is None or inode != self._inode:
+        if self._reader is None or inode != self._inode or self._reader.is_outdated:
             self._close_reader()
             self._reader = JournalReader(self.path)
             self._inode = inode

@@ -11,6 +11,7 @@ from helios_desktop.qt.graphs.sample_loader import SampleLoader
 from tests.support.fakes import NS, START_S, FakeCluster, strict_tasks
 from tests.support.qt.fakes import show, view_of
 from tests.support.recordings import start_recorded_cluster, wait_until_written
+from tests.support.systems import removes_open_file
 
 
 class Step(NamedTuple):
@@ -139,3 +140,21 @@ async def test_growing_margin_is_not_reloaded(recorded: FakeCluster) -> None:
     assert reader.loading_at_change == [False, False]
 
     assert not any(reader.starts_reading(-margin_s, 10) for margin_s in (2, 20, 3_000))
+
+
+@removes_open_file
+@pytest.mark.slow
+async def test_failed_read_is_retried(recorded: FakeCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("helios_desktop.qt.graphs.sample_loader.RETRY_S", 0)
+    path = await wait_until_written(recorded)
+    reader = Reader(recorded)
+    await reader.loaded_bounds()
+    moved = path.rename(tmp_path / "moved")
+    assert reader.starts_reading(10, 18)
+    assert await reader.loaded_bounds() == []
+
+    moved.rename(path)
+
+    assert reader.starts_reading(10, 18)
+    assert await reader.loaded_bounds() == [6, 22]
+    assert not reader.starts_reading(10, 18)

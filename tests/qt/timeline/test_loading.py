@@ -521,3 +521,25 @@ async def test_resting_pointer_releases_its_row(driver: PanelDriver) -> None:
     rows.pointer_rest.start(0)
 
     await until(lambda: times_ns[-1] is None)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(IS_WINDOWS, reason="an open file cannot be moved")
+async def test_older_rows_return_once_the_journal_is_readable(
+    recorded: FakeCluster, driver: PanelDriver, tmp_path: Path
+) -> None:
+    path = await wait_until_written(recorded)
+    moved = await asyncio.to_thread(path.rename, tmp_path / "moved")
+    show(driver.view, recorded.monitor)
+    await driver.tasks.wait()
+    oldest_in_memory_ns = driver.panel.page.rows[-1].at_ns
+    assert driver.header.message.isVisible()
+
+    async def has_older_rows() -> bool:
+        await driver.refresh()
+        return driver.panel.page.rows[-1].at_ns < oldest_in_memory_ns
+
+    await asyncio.to_thread(moved.rename, path)
+
+    await until(has_older_rows)
+    assert not driver.header.message.isVisible()
