@@ -45,9 +45,9 @@ def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None, *, is_quie
 
 
 def check_new_file(path: Path, *, overwrites: bool) -> None:
-    """Raise `CommandError` if `path` cannot be written, or if it exists and must not be replaced."""
+    """Raise `CommandError` if no recording can be saved to `path`, or if it exists and must not be replaced."""
     try:
-        check_writable(path)
+        check_writable(path, replaces_database=True)
     except ExportError as error:
         raise CommandError(ExitCode.FAILURE, str(error)) from None
     if path.is_file() and not overwrites:

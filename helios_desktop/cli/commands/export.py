@@ -1,5 +1,6 @@
 """`helios-desktop export`: export the timeline of a recording or a live cluster to a file."""
 
+import io
 import sys
 import tempfile
 from collections.abc import AsyncIterator, Callable, Iterator
@@ -21,15 +22,17 @@ from helios_desktop.cli.file_arguments import prepare_recording, reanalyze_optio
 from helios_desktop.cli.live_cluster import LiveCluster, open_cluster
 from helios_desktop.cli.live_recording import TEMPORARY_FOLDER_HINT, demo_history, record_live
 from helios_desktop.cli.output import print_message, run_job, write_all
-from helios_desktop.cli.recordings import check_new_file, resolve_range
+from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.source_options import ResolvedSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.exporter import ExportRequest, ExportResult, write_export
 from helios_desktop.core.export.formats import Format
+from helios_desktop.core.export.progress import Destination
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.system.atomic_file import ExportError, check_writable
 from helios_desktop.core.system.threads import Progress
 from helios_desktop.core.text.formatting import log_time_text
 from helios_desktop.core.text.sentences import names_text, plural
@@ -79,6 +82,8 @@ class ExportOptions:
     reanalyzes: bool = False
 
 
+_MAX_BUFFER_BYTES: Final = 256 * 1024 * 1024
+"""Size up to which output for stdout is kept in memory, so that it needs no disk space."""
 _PRINT_CHUNK_SIZE: Final = 1_000_000  # characters
 _FORMAT_NAMES: Final = {file_format.value: file_format for file_format in Format} | {"jsonl": Format.EVENTS}
 _SOURCE_HELP: Final = (
@@ -196,12 +201,8 @@ async def open_source(source: ResolvedSource, options: ExportOptions) -> AsyncIt
         async with open_cluster(source) as cluster:
             yield cluster
         return
-    # Validate --out now, because reanalysis can take minutes. It also works on a temporary copy, so later checks would
-    # not notice that --out is the original recording.
     if options.reanalyzes and options.path != shared.STANDARD_OUTPUT:
-        check_new_file(options.path, overwrites=True)
-        if options.path.resolve() == source.recording.resolve():
-            raise CommandError(ExitCode.FAILURE, f"{source.recording} is the recording. Choose another name for --out.")
+        _check_output(options.path)  # now, because reanalysis can take minutes
     async with prepare_recording(source.recording, reanalyzes=options.reanalyzes) as path:
         yield path
 
@@ -216,7 +217,7 @@ async def export(
     if options.has_periodic and (kinds or is_default):
         kinds = Query(kinds).listed_kinds | {RowKind.PERIODIC}
 
-    def write(part: ExportedPart, target: Path, progress: Progress) -> ExportResult:
+    def write(part: ExportedPart, target: Destination, progress: Progress) -> ExportResult:
         query = Query(kinds, _filter_of(part, options))
         request = ExportRequest(file_format, now_ns(), query, options.zone, is_complete=part.is_complete)
         return write_export(target, EventSource(part.path), request, progress=progress)
@@ -241,23 +242,31 @@ def _result_text(exported: ExportResult, options: ExportOptions, *, lacks_period
     return f"{text} (add --periodic for status and latency messages)" if lacks_periodic else text
 
 
-@contextmanager
-def output_file(path: Path) -> Iterator[Path]:
-    """Yield the path that the command should write its output to.
+def _check_output(path: Path) -> None:
+    try:
+        check_writable(path)
+    except ExportError as error:
+        raise CommandError(ExitCode.FAILURE, str(error)) from None
 
-    For `--out -`, yield a temporary file and copy its contents to stdout when the block exits.
+
+@contextmanager
+def output_file(path: Path) -> Iterator[Destination]:
+    """Yield the destination that the command should write its output to.
+
+    For `--out -`, yield a buffer and copy its contents to stdout when the block exits.
 
     Raises:
         CommandError: The file or stdout cannot be written.
     """
     if path != shared.STANDARD_OUTPUT:
-        check_new_file(path, overwrites=True)
+        _check_output(path)
         yield path
         return
-    with tempfile.TemporaryDirectory(prefix="helios-") as folder:
-        yield (target := Path(folder, "output"))
+    with tempfile.SpooledTemporaryFile(_MAX_BUFFER_BYTES, prefix="helios-") as buffer:
+        yield buffer
+        buffer.seek(0)
         # Strip the BOM, which only spreadsheets need and which confuses other tools.
-        with target.open(encoding="utf-8-sig") as file:
+        with io.TextIOWrapper(buffer, encoding="utf-8-sig") as file:
             while lines := file.readlines(_PRINT_CHUNK_SIZE):
                 write_all(sys.stdout, (line.removesuffix("\n") for line in lines))
 

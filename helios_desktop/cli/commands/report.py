@@ -19,6 +19,7 @@ from helios_desktop.cli.output import print_message, run_job
 from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.source_options import ResolvedSource, source_argument
 from helios_desktop.cli.time_options import TimeRange
+from helios_desktop.core.export.progress import Destination
 from helios_desktop.core.export.report import write_report
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.system.threads import Progress
@@ -38,7 +39,7 @@ async def command(*, source: ResolvedSource, bounds: TimeRange, **values: Any) -
 async def report(source: Path | LiveCluster, options: ExportOptions, *, err: TextIO) -> int:
     """Write an incident report for `source` and return the exit code. Raises `CommandError`."""
 
-    def write(part: ExportedPart, target: Path, progress: Progress) -> None:
+    def write(part: ExportedPart, target: Destination, progress: Progress) -> None:
         times = resolve_range(part.path, part.bounds, options.zone)
         chosen = EventFilter(types=options.types, since_ns=times.since_ns, until_ns=times.until_ns)
         write_report(target, part.path, chosen, zone=options.zone, progress=progress)

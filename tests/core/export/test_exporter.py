@@ -274,11 +274,36 @@ def recording(tmp_path: Path) -> Path:
 
 
 @pytest.mark.parametrize("ending", [*DATABASE_SUFFIXES, LOCK_SUFFIX])
-def test_export_does_not_overwrite_its_source(recording: Path, tmp_path: Path, ending: str) -> None:
+def test_export_does_not_overwrite_a_recording(recording: Path, tmp_path: Path, ending: str) -> None:
+    other = tmp_path / "other.csv"
+    other.write_bytes(recording.read_bytes())
     before = contents_of(tmp_path)
-    with pytest.raises(ExportError, match="is the source recording"):
-        write(Path(f"{recording}{ending}"), EventSource(recording), Format.EVENTS)
+
+    for target in (recording, other):
+        with pytest.raises(ExportError, match=f"belongs to {target.name}" if ending else "it is a recording"):
+            write(Path(f"{target}{ending}"), EventSource(recording), Format.EVENTS)
+
     assert contents_of(tmp_path) == before
+
+
+@pytest.mark.parametrize("size", [50, 5000])
+def test_export_does_not_overwrite_a_truncated_recording(recording: Path, tmp_path: Path, size: int) -> None:
+    damaged = tmp_path / "damaged"
+    damaged.write_bytes(recording.read_bytes()[:size])
+
+    with pytest.raises(ExportError, match="it is a recording"):
+        write(damaged, EventSource(recording), Format.CSV)
+
+
+@pytest.mark.parametrize("name", ["a.csv", "my-journal", "b.helios", "x" * 250])
+@pytest.mark.parametrize("content", ["", "x", "time,type\n", "time,type\n" * 1000], ids=len)
+@posix_files
+def test_export_replaces_other_files(recording: Path, tmp_path: Path, name: str, content: str) -> None:
+    (tmp_path / name).write_text(content, "utf-8")
+
+    write(tmp_path / name, EventSource(recording), Format.EVENTS)
+
+    assert (tmp_path / name).read_text("utf-8").startswith("{")
 
 
 def test_export_does_not_overwrite_an_open_recording(recording: Path, tmp_path: Path) -> None:
@@ -300,7 +325,7 @@ def test_export_does_not_overwrite_its_source_through_a_link(
 ) -> None:
     make_link(tmp_path / "link", recording)
     before = contents_of(tmp_path)
-    with pytest.raises(ExportError, match="is the source recording"):
+    with pytest.raises(ExportError, match="it is a recording"):
         write(tmp_path / "link", EventSource(recording), Format.LOG)
     assert contents_of(tmp_path) == before
 
