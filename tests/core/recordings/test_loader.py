@@ -27,6 +27,7 @@ from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_protocol.timestamps import NS
 from tests.support.journal_checks import damage_page_of
+from tests.support.journals import frame, write_journal
 from tests.tools.benchmarks.store_server import spec_message
 
 BEGIN_NS = 1_800_000_000 * NS
@@ -133,3 +134,22 @@ async def test_a_file_that_is_not_a_recording_is_rejected(tmp_path: Path, opener
         assert str(path) in str(raised.value)
         assert str(raised.value).endswith(".")
     assert text.read_text("utf-8").startswith("nothing of ours")
+
+
+@pytest.mark.slow
+async def test_temporary_folder_is_created_on_demand(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    path = tmp_path / "a.helios"
+    write_journal(path, [frame(0, "{broken")])
+    temporary = tmp_path / "temporary"
+    monkeypatch.setattr("tempfile.tempdir", str(temporary))
+    loader = RecordingLoader(None)
+
+    await loader.open(path, 0)
+    with pytest.raises(RecordingError, match="Cannot make a temporary copy"):
+        await loader.open(path, 0, reanalyzes=True)
+
+    temporary.mkdir()
+    copy, _warning = await loader.open(path, 0, reanalyzes=True)
+    assert copy.recording_path.is_relative_to(temporary)
+    loader.close()
+    assert not list(temporary.iterdir())
