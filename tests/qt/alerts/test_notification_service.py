@@ -74,6 +74,41 @@ async def test_notification_replacement_and_click(bus: str, monkeypatch: pytest.
 
 
 @needs_bus
+async def test_restarted_service_gets_no_old_ids(bus: str) -> None:
+    service = NotificationService("helios-desktop", ICON, lambda key: None)
+    async with notification_daemon(bus):
+        await service.show("prod", LOST)
+        await service.show("test", LOST)
+
+    async with notification_daemon(bus) as daemon:
+        await service.withdraw("test")
+        await service.show("stage", LOST)
+        await service.show("prod", Notice("Resolved", ""))
+        await service.withdraw("stage")
+        await service.close()
+
+    assert [number for number, _body in daemon.shown] == [1, 2]
+    assert daemon.closed == [1]
+
+
+@needs_bus
+async def test_click_in_restarted_service_opens_no_old_alert(bus: str) -> None:
+    clicks: list[Any] = []
+    service = NotificationService("helios-desktop", ICON, clicks.append)
+    async with notification_daemon(bus):
+        await service.show("prod", LOST)
+
+    async with notification_daemon(bus) as daemon:
+        await daemon.emit_signal("ActionInvoked", "us", 1, "default")
+        await service.show("stage", LOST)
+        await daemon.emit_signal("ActionInvoked", "us", 1, "default")
+        await until(lambda: "stage" in clicks)
+        await service.close()
+
+    assert clicks == ["stage"]
+
+
+@needs_bus
 async def test_missing_service_is_reported_then_discovered(bus: str) -> None:
     service = NotificationService("helios-desktop", ICON, lambda key: None)
     with pytest.raises(NoServiceError, match="unavailable: The name org"):
