@@ -53,6 +53,10 @@ class RecorderHealth(GatewayHealth):
                 lines += failed if has_details else [f"Not {check}: {len(failed)} of {len(problems)} clusters"]
         return is_ready, [*lines, SLOWED] if self._overload.problem == SLOWED else lines
 
+    def is_ready_or_leaving(self) -> bool:
+        """Return the readiness to publish to peers. A clean stop is no failure, because they take over at once."""
+        return self.is_ready() or (self.is_draining and not self.has_failed)
+
     def metrics(self) -> Iterable["Metric"]:
         """Return the Prometheus gauges for each cluster's health and checks; see `collect_health_metrics`."""
         from helios_desktop.service.recorder.health_metrics import collect_health_metrics  # noqa: PLC0415 - slow, and rarely needed

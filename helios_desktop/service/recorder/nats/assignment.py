@@ -34,12 +34,14 @@ class Presence(Struct, frozen=True):
         watched: Monitoring quality for each assigned cluster, keyed by the cluster's name in NATS.
         alerting: The clusters for which the recorder holds the lease and has open alerts.
         unstored: The clusters with recent history that the recorder has yet to upload.
+        is_ready: Whether the recorder's own readiness checks pass. Versions up to 0.13.0 do not publish it.
     """
 
     configuration: str
     watched: dict[str, WatchQuality]
     alerting: frozenset[str] = frozenset()
     unstored: frozenset[str] = frozenset()
+    is_ready: bool = True
 
     def changed_clusters(self, old: "Presence") -> set[str]:
         """Return the clusters whose assignment or lease may have changed since `old`."""

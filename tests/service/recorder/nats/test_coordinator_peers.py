@@ -43,3 +43,11 @@ def test_peer_with_deleted_or_damaged_key_is_ignored(data: bytes) -> None:
     peers.renew("a", data, 1)
     assert peers.live == {}
     assert peers.changed == {"orders"}
+
+
+def test_presence_from_0_13_counts_as_ready() -> None:
+    peers = Peers()
+
+    peers.renew("a", pack({"configuration": "same", "watched": {}, "alerting": [], "unstored": []}), 0)
+
+    assert peers.live["a"].is_ready
