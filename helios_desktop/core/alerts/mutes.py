@@ -38,7 +38,8 @@ class Mutes:
     """Persistent record of the clusters whose alerts are muted, identified by `ClusterKey`.
 
     Expiry is timed with a monotonic clock. The file stores wall-clock times, which are used to restore mutes after a
-    restart. Other instances of the app share the file, so each change locks and rereads it.
+    restart. Other instances of the app share the file, so each change locks and rereads it. Their changes apply here
+    too, because the instance that sends a cluster's alerts may not be the one in which it was muted.
 
     Args:
         folder: The journal directory, under which mutes are stored. Mutes that have expired or start in the future are
@@ -58,11 +59,14 @@ class Mutes:
         self._now_ns = now_ns
         self._elapsed_ns = elapsed_ns
 
-        self._deadlines = {mute: elapsed_ns() + mute.until_ns - now_ns() for mute in _read(self._path)}
+        self._version = _version_of(self._path)
+        self._stored = set(_read(self._path))
+        self._deadlines = {mute: self._deadline_of(mute) for mute in self._stored}
         self._delete({mute for mute in self._deadlines if not mute.covers(now_ns())})
 
     def until_ns(self, cluster: ClusterKey) -> EpochNs | None:
         """Return the wall-clock expiry time of a cluster's mute, or None if not muted. Also deletes expired mutes."""
+        self._follow_file()
         elapsed_ns = self._elapsed_ns()
         self._delete({mute for mute, deadline in self._deadlines.items() if deadline <= elapsed_ns})
 
@@ -94,6 +98,24 @@ class Mutes:
             self._deadlines = {moved(mute): deadline for mute, deadline in self._deadlines.items()}
             self._update_file(lambda stored: [moved(mute) for mute in stored])
 
+    def _deadline_of(self, mute: _Mute) -> int:
+        return self._elapsed_ns() + mute.until_ns - self._now_ns()
+
+    def _follow_file(self) -> None:
+        """Apply the changes to the file since it was last read. Changes that could not be saved stay in effect."""
+        version = _version_of(self._path)
+        if version == self._version:
+            return
+        self._version = version
+
+        stored = set(_read(self._path))
+        for mute in self._stored - stored:
+            self._deadlines.pop(mute, None)
+        for mute in stored - self._stored:
+            if mute.covers(self._now_ns()):
+                self._deadlines.setdefault(mute, self._deadline_of(mute))
+        self._stored = stored
+
     def _forget(self, cluster: ClusterKey) -> None:
         self._deadlines = {mute: self._deadlines[mute] for mute in _without(self._deadlines, cluster)}
 
@@ -117,10 +139,20 @@ class Mutes:
         except OSError as error:
             self.problem = f"This mute change lasts only until you quit: cannot write {self._path}: {error}"
             _log.error("%s", self.problem)
+        else:
+            self._stored.update(mute for mute in mutes if mute in self._deadlines)
 
 
 def _without(mutes: Iterable[_Mute], cluster: ClusterKey) -> list[_Mute]:
     return [mute for mute in mutes if not mute.cluster.matches(cluster)]
+
+
+def _version_of(path: Path) -> tuple[int, int, int] | None:
+    try:
+        status = path.stat()
+    except OSError:
+        return None
+    return status.st_ino, status.st_mtime_ns, status.st_size
 
 
 def _read(path: Path) -> list[_Mute]:

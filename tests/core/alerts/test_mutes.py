@@ -93,8 +93,19 @@ def test_instances_keep_each_others_changes(tmp_path: Path) -> None:
     assert clocks.start(tmp_path).until_ns(SAVED) is None
 
     clocks.elapsed_ns = 20
-    assert second.until_ns(UNSAVED) is None
+    assert second.until_ns(UNSAVED) == 130
     assert Clocks(120).start(tmp_path).until_ns(UNSAVED) == 130
+
+
+def test_running_instance_follows_changes(tmp_path: Path) -> None:
+    window = Clocks(100).start(tmp_path)
+    text_view = Clocks(100).start(tmp_path)
+
+    window.mute(SAVED, 10)
+    assert text_view.until_ns(SAVED) == 110
+
+    text_view.unmute(SAVED)
+    assert window.until_ns(SAVED) is None
 
 
 @pytest.mark.parametrize(("hours", "expected"), [(24, 24 * HOUR_NS), (25, None)])
