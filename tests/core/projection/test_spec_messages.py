@@ -22,7 +22,7 @@ from tests.support.timelines import build_live_timeline, rows_of
 
 def test_follower_without_commits_leaves_doubt() -> None:
     driver = SpecDriver(state="Follower", leader="node2")
-    headlines_while_writing(driver, [1] * 5 + [0] * 10)
+    headlines_while_writing(driver, [50] * 3 + [0] * 10)
 
     assert driver.state.health.is_partial
     assert not driver.state.health.is_untroubled
