@@ -68,7 +68,7 @@ def _control(setting: Setting, value_type: inspect.Type, on_change: OnChange, na
         case inspect.IntType(ge=minimum, le=maximum):
             return _number(minimum, maximum, 0, setting.unit, lambda value: on_change(round(value)))
         case inspect.FloatType(ge=minimum, le=maximum):
-            return _number(minimum, maximum, 1, setting.unit, on_change)
+            return _number(minimum, maximum, 2, setting.unit, on_change)
         case inspect.FrozenSetType(item_type=inspect.LiteralType(values=values)):
             return _checkboxes([str(value) for value in values], setting.choices, on_change)
         case inspect.DictType(value_type=inner):

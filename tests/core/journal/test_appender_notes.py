@@ -1,10 +1,13 @@
 """Writing notes while a journal is being recorded."""
 
+import sqlite3
 from pathlib import Path
 
 import pytest
 
 from helios_desktop.core.journal.appender import JournalAppender, add_note
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.gaps import RecordingGap
 from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import RetentionLimits
@@ -52,7 +55,7 @@ async def test_another_process_can_add_a_note_while_recording(tmp_path: Path) ->
         assert reader.extent().observations == 21
 
 
-async def test_note_is_saved_even_if_disk_space_is_low(tmp_path: Path) -> None:
+async def test_last_write_uses_the_reserve(tmp_path: Path) -> None:
     path = tmp_path / "some.journal"
     appender = JournalAppender(path, a_run(), limits=lambda: RetentionLimits(free_bytes=2**60))
     note = new_note("kept", NS, NS)
@@ -60,7 +63,28 @@ async def test_note_is_saved_even_if_disk_space_is_low(tmp_path: Path) -> None:
     await until(lambda: "GB free" in appender.status.problem)
     appender.record(ObservationStream(appender.first_event).frame())
     appender.put_note(note)
-    assert await appender.close() == 1
+    assert await appender.close() == 0
     with JournalReader(path) as reader:
         assert reader.notes() == [note]
-        assert reader.extent().observations == 0
+        assert reader.extent().observations == 1
+        assert reader.runs()[0].ended_ns is not None
+
+
+async def test_note_and_gap_are_saved_if_the_last_write_does_not_fit(tmp_path: Path) -> None:
+    def connect(path: Path) -> sqlite3.Connection:
+        connection = open_journal(path)
+        connection.execute("PRAGMA max_page_count = 1")  # SQLite raises this to the current size
+        return connection
+
+    path = tmp_path / "some.journal"
+    appender = JournalAppender(path, a_run(), connect=connect)
+    note = new_note("kept", NS, NS)
+    await appender.open()
+    stream = ObservationStream(appender.first_event)
+    appender.record(*(stream.derived() for _ in range(50)))
+    appender.put_note(note)
+
+    assert await appender.close() == 50
+    with JournalReader(path) as reader:
+        assert reader.notes() == [note]
+        assert reader.gaps() == [RecordingGap(stream.seen[0].observation.received_ns, stream.now_ns, "disk full", 50)]
