@@ -97,6 +97,21 @@ def test_note_keeps_an_unresolved_incident_while_it_stays_open(journal: JournalW
     assert journal.seqs() == list(range(1, open_runs * SEGMENT + 1))
 
 
+def test_noted_data_does_not_evict_all_other_history(journal: JournalWithLimits) -> None:
+    for hour in range(1, 11):
+        journal.writer.write([journal.stream.frame(), journal.stream.checkpoint(200_000), journal.stream.frame()])
+        journal.writer.write([journal.stream.checkpoint()])
+        journal.restart(START_NS + hour * HOUR_NS)
+    journal.note(START_NS, START_NS + 5 * HOUR_NS)
+
+    journal.retain(RetentionLimits(size_bytes=1_000_000))
+
+    seqs = journal.seqs()
+    assert seqs[:12] == list(range(1, 13))
+    assert 13 not in seqs
+    assert seqs[-2:] == [19, 20]
+
+
 def test_deleted_runs_are_not_called_unmonitored(journal: JournalWithLimits) -> None:
     record_hourly_runs(journal, 4)
     journal.writer.write([RecordingGap(START_NS + 3_601 * NS, START_NS + 3_602 * NS, "disk full")])
