@@ -14,6 +14,7 @@ from helios_desktop.core.cluster.checkpoint import REDUCER_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import RetentionLimits
+from helios_desktop.core.journal.writer import PUT_GAP
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.first_connection import FirstConnection
@@ -63,6 +64,18 @@ def journal_in(folder: Path) -> Path:
 def change(folder: Path, statement: str, *values: object) -> None:
     with closing(sqlite3.connect(journal_in(folder))) as connection, connection:
         connection.execute(statement, values)
+
+
+async def test_time_lost_to_a_full_disk_keeps_its_reason_after_a_launch(tmp_path: Path) -> None:
+    async with spec_server() as server:
+        last = await watch_once(server, tmp_path, 0)
+        change(tmp_path, PUT_GAP, last.state.now_ns + NS, last.state.now_ns + DAY_NS, "disk full", 5)
+        await watch_once(server, tmp_path, 2)
+
+    assert [text for text in texts_in(journal_in(tmp_path)) if text.startswith("No data.")] == [
+        "No data. Nothing was recorded: disk full.",
+        "No data. The cluster was not being monitored.",
+    ]
 
 
 @pytest.mark.parametrize("has_crashed", [False, True])
