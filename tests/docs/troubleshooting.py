@@ -102,7 +102,7 @@ helios-desktop doctor
 | The GUI needs system libraries | Run the install command shown in the message. |
 | No display found | Specify a cluster to get a plain-text overview, or use `--screenshot FILE`. |
 | No keyring found | Install and unlock a keyring, or log in each time you start the app. |
-| less than 1 GB free | Free up disk space. Recording is paused until you do. |
+| less than 0.02 GB free, or disk full | Free up disk space. Until then, recording is paused, but exports work. |
 
 ## Reporting a bug
 
