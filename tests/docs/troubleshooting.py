@@ -61,6 +61,7 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
         "If you see no data, check that the topic is enabled in the *Subscriptions* row at the bottom of the window.",
         (
             Cause.REST_REFUSED,
+            Cause.RATE_LIMITED,
             Cause.HUB_NOT_RUNNING,
             Cause.RAFT_NOT_ENABLED,
             Cause.NO_STATUS,

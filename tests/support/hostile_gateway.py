@@ -104,7 +104,7 @@ async def _rest(request: web.Request) -> web.Response:
 async def hostile_gateway() -> AsyncIterator[str]:
     """Run the gateway, and yield its URL. The login is `admin` with `PASSWORD`."""
     app = web.Application()
-    app.router.add_post("/api/v1/auth/login", _log_in)
+    app.router.add_post("/api/auth/login", _log_in)
     app.router.add_get("/ws/cluster", _stream)
     app.router.add_get("/admin/{path:.*}", _rest)
     server = TestServer(app)

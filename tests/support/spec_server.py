@@ -4,9 +4,10 @@ import asyncio
 import json
 import secrets
 import ssl
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
-from typing import Any, Final
+from dataclasses import dataclass, field
+from typing import Any, Final, Literal
 
 import jwt
 from aiohttp import web
@@ -52,6 +53,31 @@ def message_text(message_type: str, data: object, indent: int | None = None) -> 
     return json.dumps({"type": message_type, "timestamp": TIMESTAMP, "data": data}, indent=indent)
 
 
+@dataclass(frozen=True)
+class Choices:
+    """Behaviour that the protocol docs do not specify.
+
+    Attributes:
+        login_status: The status of a successful login.
+        login_fields: Fields beside the token in its response.
+        content_type: The content type of that response.
+        token_prefix: Text before the random part of an opaque token.
+        elsewhere: The status and body for undocumented paths.
+        subprotocols: The reaction to offered subprotocols. Node.js's `ws` library accepts the first.
+        pong_fields: Fields beside `type` in a pong, or None to ignore pings.
+        is_binary: Whether messages are sent as binary frames.
+    """
+
+    login_status: int = 200
+    login_fields: Mapping[str, object] = field(default_factory=dict)
+    content_type: str = "application/json"
+    token_prefix: str = ""
+    elsewhere: tuple[int, str] = (404, "404: Not Found")
+    subprotocols: Literal["first", "ignore", "refuse"] = "first"
+    pong_fields: Mapping[str, object] | None = field(default_factory=dict)
+    is_binary: bool = False
+
+
 class SpecServer:
     """A server that sends a status on connect and then periodically. Use `push` to send other messages.
 
@@ -66,6 +92,8 @@ class SpecServer:
         is_accepting: An event for which new WebSockets wait.
         is_simulated: Whether messages have the mark of our simulator, which the protocol docs do not have.
         socket_headers: Extra headers for the response to a WebSocket upgrade.
+        choices: This server's behaviour wherever the protocol docs leave it open.
+        logins: The number of login requests.
     """
 
     def __init__(self) -> None:
@@ -82,6 +110,8 @@ class SpecServer:
         self.is_accepting.set()
         self.is_simulated = False
         self.socket_headers: dict[str, str] = {}
+        self.choices = Choices()
+        self.logins = 0
 
     def _message(self, message_type: str, **fields: object) -> str:
         mark = {"simulated": True} if self.is_simulated else {}
@@ -94,9 +124,15 @@ class SpecServer:
             await self.send(self._message(message_type, data=data))
 
     async def send(self, frame: str) -> None:
-        """Send a text frame to all open sockets."""
-        sends = (socket.send_str(frame) for socket in self.sockets.values())
+        """Send a frame to all open sockets."""
+        sends = (self._send_to(socket, frame) for socket in self.sockets.values())
         await asyncio.gather(*sends, return_exceptions=True)  # a socket may be closing
+
+    async def _send_to(self, socket: web.WebSocketResponse, frame: str) -> None:
+        if self.choices.is_binary:
+            await socket.send_bytes(frame.encode())
+        else:
+            await socket.send_str(frame)
 
     async def stop(self) -> None:
         """Close all sockets, and refuse new ones until `is_running` is set again."""
@@ -111,15 +147,23 @@ class SpecServer:
 
     async def log_in(self, request: web.Request) -> web.Response:
         """Handle `POST /api/auth/login`."""
+        self.logins += 1
         if not self.has_login:
             raise web.HTTPNotFound
         if await request.json() != self.login:
             raise web.HTTPUnauthorized
-        token = secrets.token_hex(32)
+        token = self.choices.token_prefix + secrets.token_hex(32)
         if self.expires_s is not None:
             token = jwt.encode({"exp": self.expires_s}, jwt.Key.from_secret(token))
         self.tokens.append(token)
-        return web.json_response({"token": token})
+        choices = self.choices
+        reply = {"token": token, **choices.login_fields}
+        return web.json_response(reply, status=choices.login_status, content_type=choices.content_type)
+
+    async def answer_elsewhere(self, _request: web.Request) -> web.Response:
+        """Handle a request for an undocumented path."""
+        status, text = self.choices.elsewhere
+        return web.Response(status=status, text=text)
 
     async def stream(self, request: web.Request) -> web.WebSocketResponse:
         """Handle `GET /ws/cluster`."""
@@ -129,17 +173,19 @@ class SpecServer:
             raise web.HTTPServiceUnavailable
         if self.has_login and token not in self.tokens:
             raise web.HTTPUnauthorized
-        protocols = request.headers.get("Sec-WebSocket-Protocol", "").split(",")
-        socket = web.WebSocketResponse(protocols=protocols[:1])  # like the Node.js `ws` library
+        offer = request.headers.get("Sec-WebSocket-Protocol", "")
+        if offer and self.choices.subprotocols == "refuse":
+            raise web.HTTPBadRequest
+        socket = web.WebSocketResponse(protocols=offer.split(",")[:1] if self.choices.subprotocols == "first" else ())
         socket.headers.update(self.socket_headers)
         await socket.prepare(request)
         self.sockets[token] = socket
         try:
-            await socket.send_str(self._message("status", data=self.status))
+            await self._send_to(socket, self._message("status", data=self.status))
             async for frame in socket:
                 message = frame.json()
-                if message["type"] == "ping":
-                    await socket.send_str(self._message("pong"))
+                if message["type"] == "ping" and self.choices.pong_fields is not None:
+                    await self._send_to(socket, self._message("pong", **self.choices.pong_fields))
                 elif message["type"] == "subscribe":
                     self.subscriptions.append((token, message["data"]))
         finally:
@@ -154,6 +200,7 @@ async def spec_server(*proxies: Middleware, tls: ssl.SSLContext | None = None) -
     server = SpecServer()
     app = web.Application(middlewares=proxies)
     app.add_routes([web.post("/api/auth/login", server.log_in), web.get("/ws/cluster", server.stream)])
+    app.router.add_route("*", "/{path:.*}", server.answer_elsewhere)
     http_server = TestServer(app)
     await http_server.start_server(ssl=tls)
     async with http_server:

@@ -234,6 +234,14 @@ async def test_refused_rest_request_is_an_event(out: OutputStream, err: OutputSt
     assert line.endswith("live: rest refused (latency, uptime)")
 
 
+@pytest.mark.slow
+async def test_rate_limit_line_has_advice(out: OutputStream, err: OutputStream) -> None:
+    limited = phase(Phase.LIVE, Cause.RATE_LIMITED)
+    assert await run(monitor_of(phase(Phase.LIVE), STATUS, limited), out, err) == ExitCode.SUCCESS
+    assert out.getvalue().count("give each monitor its own account") == 1
+    assert "connection_rejected" not in out.getvalue()
+
+
 @pytest.mark.parametrize(
     ("number", "code"), [(signal.SIGINT, ExitCode.INTERRUPTED), (signal.SIGTERM, ExitCode.TERMINATED)]
 )

@@ -8,6 +8,7 @@ from typing import Final
 from aiohttp import web
 
 from tests.support.go_gateway.mode import Mode
+from tests.support.go_gateway.rate_limiter import RateLimiter
 from tests.support.go_gateway.responses import (
     FORBIDDEN,
     INVALID_CREDENTIALS,
@@ -17,6 +18,7 @@ from tests.support.go_gateway.responses import (
     NOT_FOUND,
     RAFT_DISABLED,
     RAFT_NOT_CONFIGURED,
+    RATE_LIMITED,
     WRONG_METHOD,
     StubResponse,
     success,
@@ -28,9 +30,10 @@ PASSWORDS: Final = {"admin": "admin123", "viewer": "viewer123"}
 
 
 class Accounts:
-    """A gateway's token store. Tokens are not valid on other gateways (wire.md §1)."""
+    """A gateway's token store and rate limiter. Tokens are not valid on other gateways (wire.md §1)."""
 
     def __init__(self) -> None:
+        self.limiter = RateLimiter()
         self._tokens: dict[str, str] = {}
 
     def make_token(self, name: str) -> str:
@@ -79,8 +82,12 @@ class Rest:
         if "Authorization" not in request.headers:
             return MISSING_AUTHORIZATION
         user = self._accounts.owner(header_token(request))
+        if user is None:
+            return INVALID_TOKEN
+        if not self._accounts.limiter.allow(user):
+            return RATE_LIMITED
         if user != "admin":
-            return INVALID_TOKEN if user is None else FORBIDDEN
+            return FORBIDDEN
         if self._mode() is Mode.RAFT_OFF and request.path.startswith("/admin/cluster/"):
             return RAFT_NOT_CONFIGURED
         if scripted_response is not None:

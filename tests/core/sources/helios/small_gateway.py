@@ -70,7 +70,7 @@ class SmallGateway:
 
     def __init__(self, hold: Hold = hold_politely) -> None:
         self.hold = hold
-        self.login_path = "/api/v1/auth/login"
+        self.login_path = "/api/auth/login"
         self.login_answers: deque[tuple[int, str]] = deque()
         self.socket_answers: deque[tuple[int, str]] = deque()
         self.before_upgrade = let_through

@@ -549,3 +549,27 @@ def test_websocket_is_retried_although_a_poll_hangs() -> None:
     driver.until_read()
     assert driver.wake() == [OpenSocket(2, "given")]
     assert driver.now_ns == START_NS + SOCKET_RETRY_S * NS
+
+
+# A gateway without a REST API
+
+
+@pytest.mark.parametrize(("status", "failure"), [(401, REFUSED), (403, FORBIDDEN)])
+def test_denied_status_request_is_no_login_problem(status: int, failure: Failure) -> None:
+    driver = live()
+    driver.give(Poll(frozenset({STATUS})))
+
+    assert driver.give(ReadEnded(1, status, failure)) == []
+    assert (driver.last.phase, driver.last.cause) == (Phase.LIVE, Cause.NONE)
+
+
+@pytest.mark.parametrize(("status", "failure"), [(401, REFUSED), (403, FORBIDDEN)])
+def test_denied_status_request_does_not_explain_a_failed_reconnect(status: int, failure: Failure) -> None:
+    driver = live(token="given")
+    driver.lose()
+    driver.wake()
+    [request] = reads_of(driver.lose(Cause.SERVER_ERROR))
+
+    driver.give(ReadEnded(request.number, status, failure))
+
+    assert (driver.last.phase, driver.last.cause) == (Phase.BACKOFF, Cause.SERVER_ERROR)

@@ -67,7 +67,7 @@ async def test_observations_and_urls_contain_no_secret() -> None:
     gateway = SmallGateway()
     async with served(gateway) as address, watched(address, node="node 1") as (watcher, _session):
         await watcher.until_phase(Phase.LIVE)
-    assert gateway.calls == ["POST /api/v1/auth/login", "GET /ws/cluster?node=node%201"]
+    assert gateway.calls == ["POST /api/auth/login", "GET /ws/cluster?node=node%201"]
     assert gateway.socket_tokens == ["Bearer token-number-1"]
     observations = repr(watcher.seen)
     for secret in (PASSWORD, "token-number-1", "refresh-it"):
@@ -237,7 +237,7 @@ async def test_session_reconnects_after_a_broken_connection(farewell: bytes) -> 
         await watcher.until_phase(Phase.LIVE)
     assert watcher.seen[-1].epoch == 2
     assert len(gateway.socket_tokens) == 2
-    assert "POST /api/v1/auth/login" not in gateway.calls[1:]
+    assert "POST /api/auth/login" not in gateway.calls[1:]
 
 
 @pytest.mark.slow

@@ -32,7 +32,7 @@ async def test_refused_password_is_not_sent_again_by_a_reconnect() -> None:
         change_count = len(watcher.changes)
         session.reconnect_now()
         await watcher.until(lambda: len(watcher.changes) > change_count and watcher.changes[-1].phase is Phase.REJECTED)
-    assert gateway.calls == ["POST /api/v1/auth/login"]
+    assert gateway.calls == ["POST /api/auth/login"]
 
 
 async def say_hello(ws: web.WebSocketResponse, _request: web.Request) -> None:
@@ -60,7 +60,7 @@ async def test_password_refused_at_renewal_is_not_sent_to_any_gateway() -> None:
         for watcher, _session in watching:
             change = await watcher.until_phase(Phase.REJECTED)
             assert change.cause is Cause.BAD_CREDENTIALS
-    logins = [call for gateway in gateways for call in gateway.calls if call == "POST /api/v1/auth/login"]
+    logins = [call for gateway in gateways for call in gateway.calls if call == "POST /api/auth/login"]
     assert len(logins) == len(gateways) + 1
 
 
@@ -139,7 +139,7 @@ async def test_password_is_not_sent_after_a_redirect() -> None:
         change = await watcher.until_phase(Phase.REJECTED)
     assert change.cause == Cause.INTERCEPTED
     assert change.detail == "307 redirects to another address"
-    assert gateway.calls == ["POST /api/v1/auth/login"]
+    assert gateway.calls == ["POST /api/auth/login"]
 
 
 def has_pongs(watcher: SessionWatcher, number: int) -> bool:
@@ -160,7 +160,7 @@ async def test_token_is_renewed_while_the_websocket_stays_open() -> None:
     assert len(gateway.socket_tokens) == 1
 
 
-@pytest.mark.parametrize("path", ["/api/auth/login", "/sso/login"])
+@pytest.mark.parametrize("path", ["/api/v1/auth/login", "/sso/login"])
 async def test_saved_login_path_of_a_session_is_tried_first(path: str) -> None:
     gateway = SmallGateway()
     gateway.login_path = path
@@ -174,7 +174,7 @@ async def test_saved_login_path_of_a_session_is_tried_first(path: str) -> None:
     ("has_refresh", "renewal"),
     [
         (True, ["POST /api/auth/refresh"]),
-        (False, ["POST /api/auth/refresh", "POST /api/v1/auth/login"]),
+        (False, ["POST /api/auth/refresh", "POST /api/auth/login"]),
     ],
 )
 async def test_session_renews_its_token_before_a_reconnect(has_refresh: bool, renewal: list[str]) -> None:
@@ -186,7 +186,7 @@ async def test_session_renews_its_token_before_a_reconnect(has_refresh: bool, re
         session.disconnect()
         session.reconnect_now()
         await watcher.until_phase(Phase.LIVE)
-    assert gateway.calls == ["POST /api/v1/auth/login", "GET /ws/cluster", *renewal, "GET /ws/cluster"]
+    assert gateway.calls == ["POST /api/auth/login", "GET /ws/cluster", *renewal, "GET /ws/cluster"]
     assert gateway.socket_tokens == ["Bearer token-number-1", "Bearer token-number-2"]
 
 
@@ -196,7 +196,7 @@ async def test_login_refused_by_proxy_page_is_sent_once(status: int) -> None:
     gateway.login_answers.append((status, "<html>Sign in</html>"))
     async with served(gateway) as address, watched(address) as (watcher, _session):
         change = await watcher.until_phase(Phase.REJECTED)
-    assert [call for call in gateway.calls if "POST" in call] == ["POST /api/v1/auth/login"]
+    assert [call for call in gateway.calls if "POST" in call] == ["POST /api/auth/login"]
     message = explain(change.cause, change.detail, diagnosis=change.diagnosis)
     assert "proxy" in message.next_step
     assert "password" not in str(message)
