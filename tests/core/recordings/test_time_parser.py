@@ -51,7 +51,7 @@ def berlin(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
         ("-30m", BeforeEnd(1800 * NS)),
         ("-1h30m", BeforeEnd(5400 * NS)),
         ("30m", BeforeEnd(1800 * NS)),
-        ("-90", BeforeEnd(90 * NS)),
+        ("-90s", BeforeEnd(90 * NS)),
         ("-0.5s", BeforeEnd(NS // 2)),
     ],
 )
@@ -66,6 +66,18 @@ def test_valid_time_arguments_are_parsed(text: str, meant: object) -> None:
 def test_invalid_time_arguments_are_rejected_with_an_example(text: str) -> None:
     with pytest.raises(TimeParseError, match="Invalid"):
         parse_instant(text)
+
+
+@pytest.mark.parametrize("text", ["10.30", "10,30", "0930", "20270105", "5.1.2027", "90", "-90", "90 ago"])
+def test_number_without_unit_is_not_an_age(text: str) -> None:
+    with pytest.raises(TimeParseError, match="without a unit"):
+        parse_instant(text)
+    with pytest.raises(FilterTextError, match="without a unit"):
+        parse_filter(f"since:{text}")
+
+
+def test_duration_without_unit_is_in_seconds() -> None:
+    assert parse_span("90") == 90 * NS
 
 
 @given(st.integers(1, 50_000), st.sampled_from("smhd"))
@@ -222,7 +234,7 @@ def test_repeated_dst_hour_can_be_chosen(zone: ZoneInfo | None) -> None:
         ("1705363200", "2024-01-16T00:00:00"),
         ("1705363200250", "2024-01-16T00:00:00.250"),
         ("1705363200.5", "2024-01-16T00:00:00.500"),
-        ("600", "2024-01-16T00:10:00"),
+        ("600s", "2024-01-16T00:10:00"),
         ("8m", "2024-01-16T00:12:00"),
         ("8 min ago", "2024-01-16T00:12:00"),
         ("1 hour 30 minutes ago", "2024-01-15T22:50:00"),
@@ -274,7 +286,7 @@ def test_time_that_could_be_misread_is_refused(text: str, hint: str) -> None:
         parse_filter(f"since:{text} disk", (FIRST, LAST))
 
 
-@pytest.mark.parametrize("time_text", ["00:05", "8m", "600", "2024-01-16"])
+@pytest.mark.parametrize("time_text", ["00:05", "8m", "600s", "2024-01-16"])
 @pytest.mark.parametrize("words", ["5 entries", "WAL", "snapshot", "disk", "m2", "marker", "-snapshot", "node:n1"])
 def test_words_after_a_time_stay_in_the_filter(time_text: str, words: str) -> None:
     def parse(text: str) -> EventFilter:
