@@ -168,3 +168,26 @@ def test_any_text_is_unique_addresses_or_raises_address_error(text: str) -> None
     assert addresses
     assert len({address.name for address in addresses}) == len(addresses)
     assert parse_addresses(" ".join(str(address) for address in addresses)) == addresses
+
+
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [
+        ("localhost: 8080", "port is missing"),
+        ("etcd://db: 2379", "port is missing"),
+        ("[::1]: 8080", "port is missing"),
+        ("localhost 8080", "port needs its host"),
+        ("https://gw 8443/helios", "port needs its host"),
+        ("gw:8080,8081", "port needs its host"),
+        ("etcd://db 2379", "port needs its host"),
+        ("localhost :8080", "Invalid address"),
+        ("http: //gw:8080", "scheme is incomplete"),
+        ("https//gw:8443", "scheme is incomplete"),
+        ("10.0.0. 1:8080", "Invalid IP address"),
+        ("192.168.1:8080", "Invalid IP address"),
+        ("010.0.0.1:8080", "Invalid IP address"),
+    ],
+)
+def test_typo_does_not_name_another_server(text: str, cause: str) -> None:
+    with pytest.raises(AddressError, match=cause):
+        parse_addresses(text)
