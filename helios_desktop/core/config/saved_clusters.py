@@ -216,6 +216,10 @@ class SavedClusters:
         """Return the cluster with this ID, or None. Raises `SavedClusterError` if the file is unreadable or invalid."""
         return next((saved_cluster for saved_cluster in self.list() if saved_cluster.id == saved_id), None)
 
+    def place_of(self, saved_id: str, key: str) -> str:
+        """Return the file and line of a cluster's key, for error messages."""
+        return f"{self.path}, line {line_of(self._read(), (_SECTION, saved_id, key))}"
+
     def unused_name(self, name: str) -> str:
         """Return `name`, with a number such as "(2)" appended if it is a saved cluster's name or ID."""
         saved_clusters = self.list()
