@@ -255,7 +255,7 @@ async def test_missing_empty_and_binary_secret_files_are_errors(user: User, tmp_
     binary = tmp_path / "binary"
     empty.write_text("\nhunter2")
     binary.write_bytes(b"\xff\xfe\x00")
-    for path, message in ((tmp_path / "absent", "Cannot read"), (empty, "is empty"), (binary, "is not a text file")):
+    for path, message in ((tmp_path / "absent", "Cannot read"), (empty, "is empty"), (binary, "save it as UTF-8")):
         refusal = await user.refusal("localhost:8080", username="ops", password_file=path)
         assert type(refusal) is ResolveError
         assert message in str(refusal)

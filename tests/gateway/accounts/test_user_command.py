@@ -107,7 +107,7 @@ def test_accounts_are_listed_by_name(run: Run, add: Callable[..., None]) -> None
 def test_password_and_role_can_be_changed(run: Run, add: Callable[..., None], database: AccountDatabase) -> None:
     add("ada")
     file = database.path.with_name("secret")
-    file.write_bytes("другой пароль\r\n".encode())
+    file.write_bytes("другой пароль\r\n\r\n".encode("utf-8-sig"))
     assert run("passwd", "ada", "--password-file", str(file))[:2] == (
         0,
         "Changed the password for ada, who must log in again\n",
@@ -169,7 +169,7 @@ def test_wrong_user_command_prints_one_line_and_exits_with_2(
         (["add", "eve"], [SECRET, SECRET + "r"], "the passwords do not match; nothing was changed"),
         (["add", "eve"], [SECRET], "no password entered; nothing was changed"),
         (["passwd", "ada"], [], "no password entered; nothing was changed"),
-        (["add", "eve", "--password-file", "nowhere"], [], "cannot read the password file nowhere: No such file"),
+        (["add", "eve", "--password-file", "nowhere"], [], "Cannot read nowhere: No such file"),
     ],
 )
 def test_failed_user_command_prints_one_line_and_exits_with_1(
@@ -199,9 +199,10 @@ def test_failed_user_command_prints_one_line_and_exits_with_1(
         (b"short\n", "a password must have"),
         (b"", "a password must have"),
         (b"correct horse\nbattery\n", "more than one line"),
-        (b"correct\x00horse", "control characters"),
+        (b"correct\x07horse", "control characters"),
+        ("correct horse".encode("utf-16-le"), "save it as UTF-8"),
         (b"correct \xff horse", "is not valid UTF-8"),
-        (b"x" * 100_000, "is too long: a password must have 8 to 1024 bytes"),
+        (b"x" * 100_000, "is too long"),
     ],
 )
 def test_password_file_is_checked(

@@ -42,6 +42,16 @@ async def test_token_is_metrics_only_and_reloadable(tmp_path: Path) -> None:
         assert [await status(item, token) for token in ("", NEXT_TOKEN)] == [401, 200]
 
 
+def test_token_saved_on_windows(tmp_path: Path) -> None:
+    file = write(tmp_path / "token", "")
+    Path(file).write_bytes(f"{TOKEN}\r\n".encode("utf-8-sig"))
+    assert read_metrics_token(file) == TOKEN
+
+    Path(file).write_bytes(f"{TOKEN}\r\n".encode("utf-16"))
+    with pytest.raises(MetricsTokenError, match="save it as UTF-8"):
+        read_metrics_token(file)
+
+
 def test_token_from_systemd_credential(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("CREDENTIALS_DIRECTORY", str(tmp_path))
     assert read_metrics_token("") == ""
