@@ -15,7 +15,8 @@ SERVER_HEAD = """\
 
 To configure the recorder or the demo gateway, pass a TOML file to `helios-gateway --config FILE`. Environment variables
 such as `HELIOS_GATEWAY_SERVER_PORT` override the file. Use `--check-config` to validate the configuration; errors list
-the accepted values. Keys marked ↻ are reloaded on SIGHUP.
+the accepted values. It also resolves the clusters without connecting, so run it with the recorder's user, variables and
+credentials. Keys marked ↻ are reloaded on SIGHUP.
 """
 
 

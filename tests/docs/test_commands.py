@@ -139,6 +139,8 @@ def test_helios_gateway_commands_in_the_docs_work(
             with monkeypatch.context() as patch:
                 if "--cluster" in arguments:  # it needs the account that was added before
                     patch.setenv("HELIOS_GATEWAY_ACCOUNTS_FILE", str(tmp_path / "False.sqlite"))
+                if "--user" in arguments:
+                    patch.setenv("HELIOS_PASSWORD", "correct horse")
                 assert cli.main([*arguments, "--check-config"]) == 0, arguments
             continue
         has_own = "--accounts" in arguments

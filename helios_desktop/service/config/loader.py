@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.config.setting_reader import example_text, read_settings
 from helios_desktop.core.config.setting_schema import settings_of
-from helios_desktop.core.config.toml_file import FileError, line_of, read_config_text, unknown_key
+from helios_desktop.core.config.toml_file import FileError, line_of, line_of_item, read_config_text, unknown_key
 from helios_desktop.service.config.schema import Config, KeyPath
 
 PREFIX: Final = "HELIOS_GATEWAY_"
@@ -71,17 +71,19 @@ class LoadedConfig:
             return option
         return f"[{path[0]}] {path[1]}"
 
-    def error(self, path: KeyPath, message: str) -> ConfigError:
+    def error(self, path: KeyPath, message: str, *, index: int | None = None) -> ConfigError:
         """Build a `ConfigError` for a key, without raising it.
 
         Args:
             path: The section and the key.
             message: User-facing message. It is prefixed with the configuration file's name and line number. The prefix
                 is omitted if there is no file or the key is overridden.
+            index: The position of the invalid item, if the key's value is an array.
         """
         if self.file is None or path in self.overrides:
             return ConfigError(message)
-        return ConfigError(f"{self.file}, line {line_of(self.text, path)}: {message}")
+        line = line_of(self.text, path) if index is None else line_of_item(self.text, path, index)
+        return ConfigError(f"{self.file}, line {line}: {message}")
 
 
 def read_config(

@@ -1,0 +1,77 @@
+"""`--check-config` resolves the clusters as a start does."""
+
+import asyncio
+import socket
+from pathlib import Path
+from unittest.mock import AsyncMock
+
+import platformdirs
+import pytest
+
+from helios_desktop.core.config.resolve import SourceOptions
+from helios_desktop.etcd.live import local_config
+from helios_desktop.service.config.loader import ConfigError, read_config
+from helios_desktop.service.service import check_sources
+from tests.support.systems import DATA_HOME
+
+
+@pytest.fixture(autouse=True)
+def user_folders(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(platformdirs, "user_config_dir", lambda *_args, **_options: str(tmp_path))
+    monkeypatch.setenv(DATA_HOME, str(tmp_path))
+
+
+def check(file: Path, section: str) -> None:
+    file.write_text(f"[cluster]\n{section}\n\n[server]\nport = 0\n")
+    check_sources(read_config(file, {}, {}), {}, SourceOptions())
+
+
+@pytest.mark.parametrize(
+    ("section", "error"),
+    [
+        ('sources = ["127.0.0.1::1"]', "line 2: [cluster] sources, entry 1 (“127.0.0.1::1”): Invalid address"),
+        ('sources = [\n"127.0.0.1:1",\n# "prod",\n"prod",\n]', "line 5: [cluster] sources, entry 2 (“prod”): No saved"),
+        (
+            'sources = ["127.0.0.1:1",\n"127.0.0.1:1"]',
+            "line 3: [cluster] sources, entry 2 (“127.0.0.1:1”): two clusters",
+        ),
+        ('sources = ["ada:hunter2@127.0.0.1:1"]', "line 2: [cluster] sources, entry 1: An address must not"),
+        ('sources = ["127.0.0.1:1"]\nnats = "http://127.0.0.1:2"', "line 3: [cluster] nats: "),
+    ],
+)
+def test_error_names_file_line_and_entry(tmp_path: Path, section: str, error: str) -> None:
+    file = tmp_path / "gateway.toml"
+
+    with pytest.raises(ConfigError) as refusal:
+        check(file, section)
+
+    assert str(refusal.value).startswith(f"{file}, {error}")
+    assert "hunter2" not in str(refusal.value)
+
+
+def test_error_names_the_line_of_a_saved_address(tmp_path: Path) -> None:
+    (tmp_path / "profiles.toml").write_text('[profiles.prod]\nname = "prod"\naddresses = ["localhost: 8080"]\n')
+
+    with pytest.raises(ConfigError, match=r"entry 1 \(“prod”\): .*profiles.toml, line 3: Address 1: The port"):
+        check(tmp_path / "gateway.toml", 'sources = ["prod"]')
+
+
+def test_check_does_not_probe_for_a_local_etcd(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(local_config, "_find_running", AsyncMock(side_effect=ConnectionError))
+
+    check(tmp_path / "gateway.toml", 'sources = ["etcd"]')
+
+    with pytest.raises(ConnectionError):
+        asyncio.run(local_config.local_access({}, searches_files=True))
+
+
+def test_check_neither_connects_nor_writes(tmp_path: Path) -> None:
+    file = tmp_path / "gateway.toml"
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        check(file, f'sources = ["127.0.0.1:{listener.getsockname()[1]}"]')
+
+        listener.setblocking(False)
+        with pytest.raises(BlockingIOError):
+            listener.accept()
+    assert list(tmp_path.iterdir()) == [file]
