@@ -15,10 +15,11 @@ from helios_desktop.etcd.live.metrics import SENT, Scrape
 from helios_protocol.timestamps import NS, EpochNs
 
 _BEAT_NS: Final = 5 * NS // 3
-_BEAT_BYTES: Final = {"3.5": 60, "3.6": 40}
+_BEAT_BYTES: Final = {"3.5": 60, "3.6": 40, "3.7": 4}
 """Size of one link heartbeat in bytes, by etcd version.
 
-The sizes are internal to etcd and were measured. Links are not counted for other versions.
+The sizes are internal to etcd, so links are not counted for other versions. Those of 3.5 and 3.6 were measured. That of
+3.7 follows from `rafthttp/stream.go`: each of a link's two streams sends a message in which only the type is set.
 """
 _JITTER_NS: Final = 3 * NS // 10
 _MAX_INTERVAL_NS: Final = 5 * NS

@@ -18,7 +18,7 @@ def intervals(links: int, first_ns: int, size: int, count: int = 8) -> tuple[Lin
     return link_bytes
 
 
-@pytest.mark.parametrize(("version", "size"), [("3.5.16", 60), ("3.6.0-rc.1", 40)])
+@pytest.mark.parametrize(("version", "size"), [("3.5.16", 60), ("3.6.0-rc.1", 40), ("3.7.1", 4)])
 @pytest.mark.parametrize(("peers", "window_s"), [(1, 4), (2, 4), (3, 6), (4, 8)])
 def test_one_missing_link_is_found_whenever_the_beats_arrive(
     version: str, size: int, peers: int, window_s: int
@@ -29,7 +29,7 @@ def test_one_missing_link_is_found_whenever_the_beats_arrive(
 
 
 def test_links_are_unknown_for_other_versions_and_after_a_break() -> None:
-    assert count_links(intervals(2, 0, 60), "3.7.0", 2) == (None, None)
+    assert count_links(intervals(2, 0, 60), "3.8.0", 2) == (None, None)
     assert count_links(intervals(2, 0, 60, count=1), "3.5.16", 2) == (None, None)
     after_break = with_interval(intervals(2, 0, 60), LinkBytes(16 * NS, 60 * NS, 120))
     assert count_links(after_break, "3.5.16", 2) == (None, None)
