@@ -109,7 +109,9 @@ def after_member_list(
     has_changed = old_list is not None and old_list != new_list
 
     old_learner_ids = _learner_ids(state.members) & _learner_ids(old_list or {})
-    state = _with_details(state, new_list, after, is_current=is_leader or has_changed)
+    # A member that was known only by its ID has no name to keep.
+    is_first_full_list = before.report.is_locked_out and before.report.hides_members
+    state = _with_details(state, new_list, after, is_current=is_leader or has_changed or is_first_full_list)
     promoted_ids = old_learner_ids - _learner_ids(state.members)
     promotions = [
         PeerChange(node, "promoted") for node, member in state.members.items() if member.member_id in promoted_ids

@@ -214,6 +214,8 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
         alarms: The active alarms.
         delay_ms: The response time in excess of network latency, or None if the status was not requested.
         version: The member's software version, or "" if unknown.
+        is_locked_out: Whether the real status needs a login, which the member cannot grant without a quorum. All that
+            is known then is that it has no leader.
     """
 
     after_ns: EpochNs
@@ -230,6 +232,7 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
     alarms: tuple[Alarm, ...] = ()
     delay_ms: float | None = None
     version: str = ""
+    is_locked_out: bool = False
 
     @property
     def progress(self) -> int | None:
@@ -585,6 +588,11 @@ class MemberReport(Struct, frozen=True, gc=False):
     def has_role(self, role: Role) -> bool:
         """Return whether the member last reported this role and has not stopped since."""
         return self.stopped is None and self.role is not None and self.role.value is role
+
+    @property
+    def is_locked_out(self) -> bool:
+        """Whether the member withholds its status and member list until it has a quorum for a login."""
+        return self.status is not None and self.status.value.is_locked_out
 
     @property
     def reports_on_peers(self) -> bool:

@@ -46,10 +46,13 @@ class MemberFinder:
         seen: IDs of the members that have responded at the server's address. More than one indicates a load balancer.
     """
 
-    def __init__(self, endpoint: Endpoint, connector: Connector, may_try: Callable[[], bool]) -> None:
+    def __init__(
+        self, endpoint: Endpoint, connector: Connector, client: EtcdClient, may_try: Callable[[], bool]
+    ) -> None:
         self._may_try = may_try
         self._endpoint = endpoint
         self._connector = connector
+        self._client = client
         self._confirmed: dict[str, Address] = {}
         self.seen: set[str] = set()
         self._listed: Sequence[Member] = ()
@@ -142,8 +145,7 @@ class MemberFinder:
         # When tunnelling, an advertised loopback address reaches an unrelated process, which must not get the password.
         credentials = Credentials() if address.is_loopback else self._endpoint.credentials
         endpoint = replace(self._endpoint, address=address, credentials=credentials)
-        connector = Connector(endpoint)
-        client = EtcdClient(endpoint, connector)
+        client = self._client.for_peer(endpoint)
         try:
             return sender_of(await client.read(Call.STATUS, TRY_TIMEOUT_S))
         except CallError as error:
@@ -154,7 +156,7 @@ class MemberFinder:
 
     async def _sample_balancer(self, listed: MemberList) -> None:
         if (listed.is_partial and len(self.seen) < MAX_MEMBERS) or not self.seen.issuperset(listed.names()):
-            client = EtcdClient(self._endpoint, self._connector)
+            client = self._client.for_peer(self._endpoint)
             try:
                 self.seen |= await sample_members(client)
             finally:

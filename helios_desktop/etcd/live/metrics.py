@@ -122,6 +122,7 @@ _NAME: Final = _any_of(
     + [(histogram.family, rf'_bucket\{{le="(?:{_LIMIT}|\+Inf)"\}}') for histogram in _HISTOGRAMS]
 )
 _USED_LINE: Final = re.compile(rf"\n({_NAME}) (\S{{1,100}})(?=\n)")
+_SERVER_ID: Final = re.compile(r'\netcd_server_id\{server_id="([1-9a-f][0-9a-f]{0,15})"')
 MAX_LINES: Final = 100_000
 """Maximum number of lines in a `/metrics` response. A typical response has 2,000."""
 _MAX_USED: Final = 1_000
@@ -186,6 +187,13 @@ def read_metrics(text: str, member_id: str = "") -> Metrics:
     if not all(0 <= value < MAX_INT64 for value in metrics.values()) or not 0 < len(lines) <= _MAX_USED:
         raise ValueError("invalid etcd metrics")
     return metrics
+
+
+def leaderless_member(text: str) -> str:
+    """Return the member's decimal ID if its `/metrics` response shows that it has no leader, or else ""."""
+    lines = f"\n{text}\n"
+    match = _SERVER_ID.search(lines) if "\netcd_server_has_leader 0\n" in lines else None
+    return "" if match is None else str(int(match[1], 16))
 
 
 def scrape_of(

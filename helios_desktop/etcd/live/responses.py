@@ -30,6 +30,8 @@ CERTIFICATE: Final = "TLS certificate"
 
 The time is read from the TLS handshake, and is given in seconds since the epoch.
 """
+LEADERLESS: Final = "Status from /metrics"
+"""Source label for a `LeaderlessStatus`."""
 POLL_RATE: Final = "Polling pace"
 """Source label for observations of a poll rate change.
 
@@ -199,6 +201,17 @@ class TimedStatus(Struct, frozen=True, gc=False):
     took_ms: Amount
     connect_ms: Amount = 0.0
     response: StatusResponse | None = None
+
+
+class LeaderlessStatus(Struct, frozen=True, gc=False):
+    """Substitute for the status of a member that requires a token, cannot issue one, and has no leader.
+
+    The ID and the lack of a leader come from the member's metrics, which need no token.
+    """
+
+    took_ms: Amount
+    member_id: Text
+    is_learner: bool = False
 
 
 class DataHashResult(Struct, frozen=True, gc=False):

@@ -17,11 +17,13 @@ from tests.support.monitors import live_monitor
 
 
 @asynccontextmanager
-async def monitored(*clusters: Cluster, files: Tls | None = None) -> AsyncIterator[tuple[Monitor, list[Incident]]]:
+async def monitored(
+    *clusters: Cluster, files: Tls | None = None, login: Credentials | None = None
+) -> AsyncIterator[tuple[Monitor, list[Incident]]]:
     """Run one monitor against the first member of each cluster. Yield the monitor and a list of its incidents."""
     members = [next(iter(cluster.members.values())) for cluster in clusters]
     addresses = tuple(parse_address(member.url.replace("http", "etcd")) for member in members)
-    config = ClusterConfig("Test", addresses, Credentials(), tls=files or Tls())
+    config = ClusterConfig("Test", addresses, login or Credentials(), tls=files or Tls())
     monitor = live_monitor(config)
     incidents: list[Incident] = []
 

@@ -6,6 +6,7 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.etcd.live.connector import Connector
 from helios_desktop.etcd.live.members import MemberFinder
 from helios_desktop.etcd.live.responses import Member, MemberList
+from helios_desktop.etcd.live.rpc.client import EtcdClient
 from tests.support.etcd.hostile_member import RawRequest, healthy_response, serving
 
 
@@ -19,6 +20,7 @@ async def test_no_address_is_tried_beyond_the_limit() -> None:
     async with serving(respond, members=2) as ports:
         member = Member("1", "a", tuple(f"http://127.0.0.1:{port}" for port in ports))
         endpoint = Endpoint(parse_address("etcd://127.0.0.1:1"), Credentials())
-        finder = MemberFinder(endpoint, Connector(endpoint), iter([True, False]).__next__)
+        connector = Connector(endpoint)
+        finder = MemberFinder(endpoint, connector, EtcdClient(endpoint, connector), iter([True, False]).__next__)
         await finder.find(MemberList(members=(member,)), "1", is_balancer=False)
     assert attempts == [1]

@@ -20,7 +20,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
 )
 from helios_desktop.etcd.live import metrics
-from helios_desktop.etcd.live.responses import CERTIFICATE, MEMBER_LIST, METRICS, STATUS
+from helios_desktop.etcd.live.responses import CERTIFICATE, LEADERLESS, MEMBER_LIST, METRICS, STATUS, LeaderlessStatus
 from helios_protocol.timestamps import NS
 from tests.support.reducer_driver import ReducerDriver
 
@@ -34,6 +34,7 @@ class Member:
     """Configurable behaviour of a fake member. Counts are per scrape (every two seconds).
 
     Attributes:
+        is_locked_out: Whether the status needs a login that fails for lack of a quorum.
         commits: Whether the commit index keeps up with the cluster.
         applies: Whether the applied index follows the commit index.
         unapplied: Number of entries by which the applied index lags.
@@ -52,6 +53,7 @@ class Member:
     number: int
     responds: bool = True
     has_status: bool = True
+    is_locked_out: bool = False
     has_member_list: bool = True
     has_metrics: bool = True
     is_learner: bool = False
@@ -166,7 +168,9 @@ class FakeEtcdCluster(ReducerDriver):
         """Deliver one round of responses from all responsive members."""
         for member in self.members.values():
             if member.responds and self.epochs.get(f"{member.name}:1"):
-                if member.has_status:
+                if member.is_locked_out:
+                    self.respond(member.name, LEADERLESS, LeaderlessStatus(1, str(member.number), member.is_learner))
+                elif member.has_status:
                     self._respond_status(member)
                 if member.has_metrics and self._seconds % 2 == 0:
                     self.respond(member.name, METRICS, self._scrape(member))

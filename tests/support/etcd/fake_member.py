@@ -36,6 +36,9 @@ from tests.support.waiting import until
 
 TOKEN: Final = "AbCdEfGhIjKlMnOp.12"
 NO_TOKEN: Final = GRPCError(Status.INVALID_ARGUMENT, "etcdserver: user name is empty")
+NO_LEADER: Final = GRPCError(Status.UNAVAILABLE, "etcdserver: no leader")
+LOGIN_TIMED_OUT: Final = GRPCError(Status.UNAVAILABLE, "etcdserver: request timed out")
+NOT_FOR_LEARNER: Final = GRPCError(Status.UNAVAILABLE, "etcdserver: rpc not supported for learner")
 
 Reply = Mapping[str, Any] | GRPCError | None
 """A message in protobuf's JSON mapping, an error, or None to make the call hang."""
@@ -55,6 +58,9 @@ class FakeMember:
         urls: Advertised client URLs. If empty, the actual address is used.
         members: The other members' client URLs, by member number.
         metrics: Body of `/metrics`, served on a separate port, or None to make the request hang.
+        has_leader: If False, the metrics say so, logins time out, and calls that require a leader are refused.
+        is_learner: Whether all calls except the status are refused.
+        tokens: The tokens received.
         calls: Received calls and their requests.
     """
 
@@ -62,6 +68,9 @@ class FakeMember:
         self.number = number
         self.statuses = list(statuses or [status_of(1, member=number)])
         self.has_users = False
+        self.has_leader = True
+        self.is_learner = False
+        self.tokens: set[object] = set()
         self.urls: list[str] = []
         self.members: dict[int, list[str]] = {2: []}
         self.login: Reply = {"token": TOKEN}
@@ -86,7 +95,7 @@ class FakeMember:
     def reply(self, call: Call, token: object) -> Reply:
         """Return the scripted reply to a call."""
         if call is Call.LOGIN:
-            return self.login
+            return self.login if self.has_leader else LOGIN_TIMED_OUT
         if self.has_users and token != TOKEN:
             return NO_TOKEN
         header = {"member_id": self.number, "cluster_id": 9}
@@ -101,13 +110,24 @@ class FakeMember:
         """Handle `GET /metrics`."""
         if self.metrics is None:
             await asyncio.Event().wait()
-        response = web.Response(text=self.metrics)
+        response = web.Response(text=f"{self.metrics}etcd_server_has_leader {self.has_leader:d}\n")
         response.enable_compression()
         return response
 
     async def _respond(self, call: Call, stream: Stream[Any, Any]) -> None:
         self.calls.append((call, MessageToDict(await stream.recv_message() or call.request())))
-        reply = self.reply(call, stream.metadata and stream.metadata.get("token"))
+        metadata = dict(stream.metadata or {})
+        if "token" in metadata:
+            self.tokens.add(metadata["token"])
+
+        reply: Reply
+        if self.is_learner and call is not Call.STATUS:
+            reply = NOT_FOR_LEARNER
+        elif metadata.get("hasleader") == "true" and not self.has_leader:
+            reply = NO_LEADER
+        else:
+            reply = self.reply(call, metadata.get("token"))
+
         if reply is None:
             await asyncio.Event().wait()
         elif isinstance(reply, GRPCError):

@@ -174,14 +174,21 @@ class GrpcChannel(Channel):
         """Whether the channel is closed or was never opened."""
         return self._h2.is_lost
 
-    async def call(self, call: Call, request: Message, token: str) -> Message:
-        """Make a unary call. Raises `GRPCError` if the member rejects it, or `CallError` on any other failure."""
+    async def call(self, call: Call, request: Message, token: str, *, needs_leader: bool = False) -> Message:
+        """Make a unary call. Raises `GRPCError` if the member rejects it, or `CallError` on any other failure.
+
+        With `needs_leader`, a leaderless member rejects the call immediately, before it checks the token.
+        """
         if (token or call is Call.LOGIN) and not self._stream.may_carry_secrets:
             raise CallError(Failure(Cause.PLAIN_TEXT, self._authority))
+        metadata = {"token": token} if token else {}
+        if needs_leader:
+            metadata["hasleader"] = "true"
+
         self._h2.frames.begin_call()
         method = UnaryUnaryMethod(self, call.value, call.request, call.response)
         try:
-            response: Message = await method(request, metadata={"token": token} if token else {})
+            response: Message = await method(request, metadata=metadata)
         except GRPCError:
             self._h2.frames.waiting = 0
             raise

@@ -28,7 +28,11 @@ def _find(context: RuleContext) -> Iterator[Finding]:
         return  # already covered by the split brain finding
     observers = context.evidence.valid_observers
     reports = {node: observer.report for node, observer in observers.items() if not context.evidence.is_joining(node)}
-    lists = [(node, report.members) for node, report in reports.items() if report.members is not None]
+    lists = [
+        (node, report.members)
+        for node, report in reports.items()
+        if report.members is not None and not report.is_locked_out
+    ]
     earlier = context.recent(cause="member_lists_differ")
     # A reconnect renews a list's time, which must not interrupt the finding.
     grace_ns = context.evidence.scale_duration(_GRACE_NS) if earlier is None else 0
