@@ -44,7 +44,7 @@ async def resolve_nats_config(servers: str, secrets: Secrets) -> NatsConfig:
     """
     urls = []
     user = ""
-    for text in servers.split(","):
+    for text in map(str.strip, servers.split(",")):
         # Avoid `urlsplit`, which misparses a password containing a slash as a port and path.
         if ":" in text.split("://", 1)[-1].rpartition("@")[0]:
             raise ValueError("the NATS address contains a password: store it as the credential nats.password")
@@ -53,7 +53,7 @@ async def resolve_nats_config(servers: str, secrets: Secrets) -> NatsConfig:
             is_valid = url.scheme in {"nats", "tls"} and bool(url.hostname) and url.port != 0
         except ValueError:
             is_valid = False
-        if not is_valid:
+        if not is_valid or len(text.split()) > 1:
             raise ValueError(f"{text} is not a NATS address, such as nats://10.0.0.1:4222")
         user = user or url.username or ""
         urls.append(f"{url.scheme}://{url.netloc.rpartition('@')[2]}")

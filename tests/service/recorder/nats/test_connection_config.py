@@ -32,7 +32,7 @@ async def test_address_with_a_password_is_refused(secrets: Secrets, password: st
         await resolve_nats_config(f"nats://gateway:{password}@10.0.0.1", secrets)
 
 
-@pytest.mark.parametrize("address", ["nats://a:99999", "nats://a:port", "nats://[::1", "http://a"])
+@pytest.mark.parametrize("address", ["nats://a:99999", "nats://a:port", "nats://[::1", "http://a", "a 4222"])
 async def test_invalid_address_is_refused_at_the_start(secrets: Secrets, address: str) -> None:
     with pytest.raises(ValueError, match="is not a NATS address"):
         await resolve_nats_config(address, secrets)
