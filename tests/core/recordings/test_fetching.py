@@ -4,6 +4,7 @@ import sqlite3
 from contextlib import closing, suppress
 from pathlib import Path
 from random import Random
+from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
@@ -26,6 +27,7 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.projection.history.event_log import EventLog
 from helios_desktop.core.projection.history.series_store import new_samples
 from helios_desktop.core.projection.projection import ClusterProjection, blank_projection
+from helios_desktop.core.recordings import saving
 from helios_desktop.core.recordings.fetching import download_part, fetch_history
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
 from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
@@ -105,6 +107,19 @@ def pair(captures: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Pai
     return Pair(
         [replace(item, received_ns=item.received_ns + number) for number, item in enumerate(observations)], tmp_path
     )
+
+
+async def test_listener_is_not_called_for_every_part(pair: Pair, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("helios_desktop.core.recordings.fetching.MAX_RECORDING_NS", NS)
+    pair.watch(len(pair.seen) - 2, len(pair.seen))
+    insert = Mock(wraps=saving.insert)
+    monkeypatch.setattr("helios_desktop.core.recordings.fetching.insert", insert)
+    announced_counts: list[int] = []
+
+    await fetch_history(pair.laptop, pair.download, lambda: announced_counts.append(insert.call_count))
+
+    assert 4 < insert.call_count < 16
+    assert announced_counts == [count for count in (1, 2, 4, 8) if count <= insert.call_count] + [insert.call_count]
 
 
 @pytest.mark.parametrize("seed", range(8))
