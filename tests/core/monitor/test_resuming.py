@@ -1,6 +1,7 @@
 """Opening a cluster continues from its journal's last state, or else starts anew and logs why."""
 
 import logging
+import shutil
 import sqlite3
 import time
 import zlib
@@ -12,6 +13,7 @@ import pytest
 
 from helios_desktop.core.cluster.checkpoint import REDUCER_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.gaps import CRASHED
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.writer import PUT_GAP
@@ -24,7 +26,7 @@ from helios_desktop.core.recordings.saving import rebuild, save
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.timeline.row import Query
-from helios_desktop.core.timeline.timeline import read_timeline
+from helios_desktop.core.timeline.timeline import LiveFeed, Timeline, read_timeline
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
 from helios_system.tasks import in_background
@@ -76,6 +78,35 @@ async def test_time_lost_to_a_full_disk_keeps_its_reason_after_a_launch(tmp_path
         "No data. Nothing was recorded: disk full.",
         "No data. The cluster was not being monitored.",
     ]
+
+
+@pytest.mark.parametrize(
+    ("statement", "reasons"),
+    [
+        ("SELECT 1", ["The cluster was not being monitored."]),
+        ("UPDATE run SET ended_ns = NULL", [f"Nothing was recorded: {CRASHED}."]),
+        (
+            """INSERT INTO gap (since_ns, until_ns, reason, lost)
+            SELECT max(last_ns) + 1, max(last_ns) + 3600000000000, 'disk full', 5 FROM chunk""",
+            ["Nothing was recorded: disk full.", "The cluster was not being monitored."],
+        ),
+    ],
+    ids=["quit", "crash", "loss"],
+)
+async def test_time_between_runs_has_its_reason_before_anything_is_written(
+    tmp_path: Path, statement: str, reasons: list[str]
+) -> None:
+    async with spec_server() as server:
+        await watch_once(server, tmp_path, 0)
+        change(tmp_path, statement)
+        unwritten = shutil.copyfile(journal_in(tmp_path), tmp_path / "unwritten")
+        monitor = await watch_once(server, tmp_path, 1)
+
+    for path in (unwritten, journal_in(tmp_path)):
+        with JournalReader(path) as reader:
+            timeline = Timeline(reader)
+            timeline.update(LiveFeed().take(monitor.log, monitor.state, monitor.state.now_ns))
+            assert [row.rest for row in rows_of(timeline, Query()) if row.type == "no_data"] == reasons
 
 
 @pytest.mark.parametrize("has_crashed", [False, True])
