@@ -80,6 +80,7 @@ async def test_time_lost_to_a_full_disk_keeps_its_reason_after_a_launch(tmp_path
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("statement", "reasons"),
     [
