@@ -13,6 +13,7 @@ from typing import Final
 
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.threads import in_thread
+from helios_protocol.timestamps import NS, EpochNs
 from helios_system.root_safety import check_trusted
 
 RENEWAL_CHECKS: Final = 3
@@ -38,6 +39,7 @@ class SenderLease:
         self._is_locked_out = False
         self._checks = 0
         self._silent_checks = 0
+        self._checked_ns: EpochNs = 0
         self._renewed_ns = 0
         self._is_due = asyncio.Event()
 
@@ -54,8 +56,13 @@ class SenderLease:
         self._is_locked_out = monitor.locked_journal is not None
         self._silent_checks = 0
 
-    def check(self) -> None:
+    def has_lapsed(self, now_ns: EpochNs) -> bool:
+        """Return whether the last `check` was so long ago that another process may have sent alerts since."""
+        return now_ns - self._checked_ns >= (EXPIRY_CHECKS - RENEWAL_CHECKS) * NS
+
+    def check(self, now_ns: EpochNs) -> None:
         """Count an alert check in which this process could send. Renew or read the lease in the background if due."""
+        self._checked_ns = now_ns
         if self._checks % RENEWAL_CHECKS == 0:
             self._is_due.set()
         self._checks += 1
