@@ -110,9 +110,11 @@ async def test_unconfirmed_loss_is_a_probable_lack_of_quorum(has_metrics: bool) 
 
     async with serve_and_monitor(member, ROOT) as probe:
         await probe.until(lambda: (Phase.BACKOFF, Cause.SERVER_ERROR) in probe.phases)
-        detail = probe.state.health.detail
+        state = probe.state
 
-    assert "The member probably has no quorum" in detail
+    [observer] = state.observers.values()
+    assert "The member probably has no quorum: its status needs a login" in state.health.detail
+    assert observer.connection.detail == "the member probably has no quorum"
 
 
 async def test_login_that_timed_out_is_repeated_after_an_election() -> None:
