@@ -9,12 +9,13 @@ from helios_desktop.core.sources.helios.lenient_decoder import PartialDecoder, U
 from helios_desktop.core.sources.net.proxy_detection import page_title
 from helios_desktop.core.sources.net.redaction import Redactor
 from helios_protocol.endpoints import LoginResponse
-from helios_protocol.json_codec import DECODE_ERRORS
-from helios_protocol.messages import ServerError
+from helios_protocol.json_codec import DECODE_ERRORS, decode_as
+from helios_protocol.messages import Malformed, ServerError
 
 MAX_LOGIN_BYTES: Final = 1024 * 1024
 """Maximum size of a login response, which may include the user's whole profile."""
 _MAX_TOKEN_CHARACTERS: Final = 64 * 1024
+_WORD: Final = re.compile(r'[^\s<>"]+')
 _PLAIN_WORD: Final = re.compile(r"\W*([^\W\d_][^\W\d_A-Z]{0,14}('[a-z]{1,2})?|[A-Z]{2,5}|\d{1,3})?\W*")
 """A word of an ordinary sentence, an abbreviation or a small number, with its punctuation."""
 
@@ -35,7 +36,15 @@ def _is_usable(token: str) -> bool:
     return 0 < len(token) <= _MAX_TOKEN_CHARACTERS and token.isascii() and token.isprintable()
 
 
-def error_of(body: str) -> str:
+def is_refusal(body: str) -> bool:
+    """Return whether a JSON response says that the login failed, whatever its HTTP status."""
+    fields = decode_as(dict[str, object], body)
+    if isinstance(fields, Malformed):
+        return False
+    return bool(fields.get("error")) or fields.get("success") is False or fields.get("ok") is False
+
+
+def _error_of(body: str) -> str:
     """Return the unredacted `error` or `message` field of a JSON response, or "" if it has none."""
     error = decode_body("error", body)
     return error.error if isinstance(error, ServerError) else ""
@@ -50,12 +59,12 @@ def quotable_part(body: str, redactor: Redactor, *, is_page: bool) -> str:
     if is_page:
         text = page_title(body)
     elif body.lstrip().startswith(("{", "[")):
-        text = error_of(body) or "{…}"
+        text = _error_of(body) or "{…}"
     else:
         text = body
 
     login = login_of(body)
     if login is not None:
         text = Redactor(login.token, login.refresh_token or "").detail(text)
-    sentence = " ".join(word if _PLAIN_WORD.fullmatch(word) else "…" for word in redactor.detail(text).split())
+    sentence = _WORD.sub(lambda word: word[0] if _PLAIN_WORD.fullmatch(word[0]) else "…", redactor.detail(text))
     return f"<title>{html.escape(sentence)}</title>" if is_page else sentence

@@ -6,7 +6,7 @@ import pytest
 
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.helios.client import GatewayClient
-from helios_desktop.core.sources.helios.login_reply import login_of
+from helios_desktop.core.sources.helios.login_reply import is_refusal, login_of
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError
@@ -28,6 +28,20 @@ TOKEN = "tk-0123456789"
 )
 def test_only_unreadable_fields_are_ignored(fields: dict[str, object], expected: LoginResponse) -> None:
     assert login_of(json.dumps({"token": TOKEN, **fields})) == expected
+
+
+@pytest.mark.parametrize(
+    ("body", "expected"),
+    [
+        ('{"token":null,"error":{"code":7}}', True),
+        ('{"success":false,"message":"Wrong password"}', True),
+        ('{"ok":false}', True),
+        ('{"message":"Welcome","error":null}', False),
+        ("error", False),
+    ],
+)
+def test_refusal_needs_an_explicit_failure(body: str, *, expected: bool) -> None:
+    assert is_refusal(body) is expected
 
 
 async def test_byte_order_mark_is_ignored() -> None:
