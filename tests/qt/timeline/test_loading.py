@@ -22,6 +22,7 @@ from helios_desktop.qt.timeline.loader import STEP
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_system.compat import IS_WINDOWS
 from tests.support.fakes import NS, START_S, FakeCluster, strict_tasks
+from tests.support.message_history import numbers_of, write_statuses
 from tests.support.qt import user
 from tests.support.qt.fakes import select_event, show, view_of
 from tests.support.qt.user import click
@@ -543,3 +544,70 @@ async def test_older_rows_return_once_the_journal_is_readable(
 
     await until(has_older_rows)
     assert not driver.header.message.isVisible()
+
+
+async def search_messages(driver: PanelDriver, path: Path) -> None:
+    """Open a recording, and start a search for "needle" in its messages."""
+    show(driver.view, await open_replay(path, driver.fake.monitor.config))
+    await driver.tasks.wait()
+    driver.header.tabs.toggle()
+    await driver.tasks.wait()
+    driver.header.choose(EventFilter(text="needle"))
+
+
+@pytest.mark.slow
+async def test_search_lists_matches_before_count(driver: PanelDriver, tmp_path: Path) -> None:
+    write_statuses(tmp_path / "a.journal", 40, needles={1, 39})
+    await search_messages(driver, tmp_path / "a.journal")
+    pages = []
+    driver.panel.page_changed.connect(lambda: pages.append(numbers_of(driver.panel.page.rows)))
+
+    await driver.tasks.wait()
+
+    assert pages == [[39], [39, 1]]
+    assert driver.header.message.text() == "2 matches"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("needles", "notice"), [({1}, ""), (set(), "No rows match.")])
+async def test_empty_list_waits_for_search(
+    driver: PanelDriver, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, needles: set[int], notice: str
+) -> None:
+    write_statuses(tmp_path / "a.journal", 40, needles)
+    await search_messages(driver, tmp_path / "a.journal")
+    notices: list[str] = []
+    monkeypatch.setattr(driver.rows, "show_notice", notices.append)
+
+    await driver.tasks.wait()
+
+    assert (notices[0], notices[-1]) == ("Searching…", notice)
+
+
+@pytest.mark.slow
+async def test_scrolling_during_search(driver: PanelDriver, tmp_path: Path) -> None:
+    """The errors are listed at once. The statuses are then inserted above, between and below them."""
+    errors = range(0, 450, 3)
+    needles = range(1, 450, 3)
+    write_statuses(tmp_path / "a.journal", 450, needles, errors)
+    await search_messages(driver, tmp_path / "a.journal")
+    bar = driver.rows.verticalScrollBar()
+    top_keys: list[str] = []
+
+    def scroll_once() -> None:
+        if not top_keys:
+            assert driver.panel.page.is_partial
+            bar.setValue(bar.maximum())  # loads older rows
+        top_keys.append(driver.panel.model.lines[bar.value()].key)
+
+    driver.panel.page_changed.connect(scroll_once)
+    await driver.tasks.wait()
+
+    assert len(top_keys) > 2
+    assert set(top_keys) == {top_keys[0]}
+    assert driver.header.message.text() == "300 matches"
+
+    while driver.panel.page.has_older:
+        bar.setValue(bar.maximum())
+        await driver.tasks.wait()
+    numbers = numbers_of(driver.panel.page.rows)
+    assert numbers == sorted((number for number in (*errors, *needles) if number <= numbers[0]), reverse=True)
