@@ -16,17 +16,20 @@ from statistics import fmean
 from typing import Final
 
 from PySide6.QtCore import QTimer
+from PySide6.QtTest import QSignalSpy
 
 from helios_desktop.cli.main import main
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import count_by_type
 from helios_desktop.core.system.process import tune
+from helios_desktop.core.timeline.row import Row
 from helios_desktop.plugins import register_plugins
 from helios_desktop.qt.app import startup
 from helios_desktop.qt.graphs.time_range import LENGTHS_S
 from helios_desktop.qt.navigation.navigator import LOADING
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_desktop.qt.window.refresh_throttle import INACTIVE_AGE_MS
 from helios_protocol.timestamps import NS
 from tests.support.qt import user
 from tests.support.spec_server import spec_server
@@ -38,6 +41,7 @@ from tests.tools.benchmarks.whole_program import assert_drawn
 WORDS: Final = {"leader": True, "failed": True, "absent": False, "": True}
 """Search terms, and whether they find rows."""
 _NIGHT: Final = "HELIOS_BENCH_NIGHT"
+_HOUR: Final = "HELIOS_BENCH_HOUR"
 _TICK_MS: Final = 10
 _Steps = Generator[int, None, float]
 """A generator that yields how long to run the event loop, in milliseconds, and returns a measurement."""
@@ -57,13 +61,17 @@ def figures(folder: Path, hour_s: int) -> list[Figure]:
     with JournalReader(folder / "week") as reader:
         _first_ns, end_ns = reader.span_ns() or (0, 0)
     night_ns = [end_ns - round(hours * hour_s) * NS for hours in (2.3, 7.1, 4.6, 1.2, 5.9)]
-    usage = asyncio.run(_run_window(folder / "week", night_ns))
+    usage = asyncio.run(_run_window(folder / "week", night_ns, hour_s))
+    idle = Peer("without a search", usage["idle"])
     crash_s = asyncio.run(_run_window(folder / "crashed night"))["start"]
     return [
         Figure("Bad week: start", usage["start"], "s", most=2, peer=empty),
         Figure("Bad week: start after a crash", crash_s, "s", most=2, peer=empty),
         Figure("Bad week: seek among elections", usage["seek"], "s", most=0.5, peer=empty),
         Figure("Bad week: slowest search", usage["search"], "s", most=0.5, peer=empty),
+        Figure("Bad week: first match in Messages", usage["first match"], "s", most=0.5, peer=empty),
+        Figure("Bad week: search of all messages", usage["all matches"], "s"),
+        Figure("Bad week: idle after that search", usage["idle with word"], "s", most=1.5, peer=idle),
         Figure("Bad week: slowest range", usage["range"], "s", most=0.5, peer=empty),
         Figure("Bad week: longest UI pause", usage["pause"] * 1_000, "ms"),
         _election_growth(folder / "elections"),
@@ -88,7 +96,7 @@ def _election_growth(journal: Path) -> Figure:
     )
 
 
-async def _run_window(journal: Path | None, night_ns: Sequence[int] = ()) -> dict[str, float]:
+async def _run_window(journal: Path | None, night_ns: Sequence[int] = (), hour_s: int = 0) -> dict[str, float]:
     async with spec_server() as server:
         server.has_login = False
         with tempfile.TemporaryDirectory() as home:
@@ -97,6 +105,7 @@ async def _run_window(journal: Path | None, night_ns: Sequence[int] = ()) -> dic
                 "XDG_DATA_HOME": home,
                 "XDG_CONFIG_HOME": home,
                 _NIGHT: json.dumps(night_ns),
+                _HOUR: str(hour_s),
             }
             command = sys.executable, "-m", __name__, "prod"
             window = await asyncio.create_subprocess_exec(
@@ -129,16 +138,57 @@ def _cost_s(window: MainWindow, act: Callable[[], object]) -> _Steps:
     return time.process_time() - begun_s
 
 
-def _use(window: MainWindow, night_ns: Sequence[int]) -> Iterator[int]:
-    """Simulate a user and print the results as JSON. Without times to seek to, measure only startup."""
+def _search(window: MainWindow, word: str) -> None:
     header = window.panels.timeline.header
+    header.focus_search()
+    header.search.setText(word)
+    user.press(window, "Return")
+
+
+def _idle_s(window: MainWindow, length_ms: int) -> _Steps:
+    """Return the CPU time of doing nothing, during which the list must keep being refreshed."""
+    refreshes = QSignalSpy(window.panels.timeline.page_changed)
+    begun_s = time.process_time()
+    yield length_ms
+    assert refreshes.count() >= length_ms // (2 * INACTIVE_AGE_MS), refreshes.count()
+    return time.process_time() - begun_s
+
+
+def _search_messages(window: MainWindow, hour_s: int) -> Generator[int, None, dict[str, float]]:
+    """Search for a commit index that each of the three runs reported once, most recently ten minutes before the end."""
+    panel = window.panels.timeline
+    status_second = (hour_s - hour_s // 6) // 5 * 5 - 1  # has a status, but no snapshot, which would be indexed
+    word = str(10 * status_second)
+    idle_ms = max(1_000, hour_s * 1_000 // 120)
+
+    def matches() -> list[Row]:
+        return [row for row in panel.page.rows if row.type == "status" and f"commit {word}," in row.text]
+
+    yield from _cost_s(window, panel.header.tabs.toggle)
+    assert panel.page.rows[0].is_message
+    usage = {"idle": (yield from _idle_s(window, idle_ms))}
+
+    old_page = panel.page
+    begun_s = time.process_time()
+    _search(window, word)
+    while panel.page is old_page or not matches():
+        assert not panel.header.message.text().endswith("matches"), "the search ended without a match"
+        yield _TICK_MS
+    usage["first match"] = time.process_time() - begun_s
+
+    while panel.header.message.text() == "Searching…":
+        yield 250
+    usage["all matches"] = time.process_time() - begun_s
+    usage["idle with word"] = yield from _idle_s(window, idle_ms)
+    assert len(matches()) == 3, [row.text for row in panel.page.rows]
+    assert panel.header.message.text() == f"{len(panel.page.rows)} matches"
+    return usage
+
+
+def _use(window: MainWindow, night_ns: Sequence[int], hour_s: int) -> Iterator[int]:
+    """Simulate a user and print the results as JSON. Without times to seek to, measure only startup."""
     time_range = window.panels.charts.range
     ticks = list[float]()
-
-    def search(word: str) -> None:
-        header.focus_search()
-        header.search.setText(word)
-        user.press(window, "Return")
 
     window.resize(1_280, 800)
     while not window.panels.timeline.page.rows:
@@ -151,7 +201,7 @@ def _use(window: MainWindow, night_ns: Sequence[int]) -> Iterator[int]:
         timer.start()
         costs_s = list[float]()
         for word, is_present in WORDS.items():
-            costs_s.append((yield from _cost_s(window, partial(search, word))))
+            costs_s.append((yield from _cost_s(window, partial(_search, window, word))))
             rows = window.panels.timeline.page.rows
             assert bool(rows) is is_present, (word, [row.text for row in rows[:3]])
         usage["search"] = max(costs_s)
@@ -171,6 +221,7 @@ def _use(window: MainWindow, night_ns: Sequence[int]) -> Iterator[int]:
         yield from _cost_s(window, window.view.navigator.go_live)
         timer.stop()
         usage["pause"] = max(later - earlier for earlier, later in pairwise(ticks))
+        usage |= yield from _search_messages(window, hour_s)
     print(json.dumps(usage))
 
 
@@ -190,7 +241,6 @@ def _drive(window: MainWindow, steps: Iterator[int]) -> None:
 if __name__ == "__main__":
     register_plugins()
     tune()
-    startup.run = partial(
-        startup.run, opened=lambda window: _drive(window, _use(window, json.loads(os.environ[_NIGHT])))
-    )
+    use = partial(_use, night_ns=json.loads(os.environ[_NIGHT]), hour_s=int(os.environ[_HOUR]))
+    startup.run = partial(startup.run, opened=lambda window: _drive(window, use(window)))
     sys.exit(main(sys.argv[1:]))
