@@ -73,4 +73,4 @@ def test_failover_leaves_no_gap(seed: int, fault: str, nodes: int, period_s: int
 
     report_curve = Curve((START_NS, START_NS + LENGTH_S * NS))
     report_curve.add(series.times_s, series.values, series.breaks_s)
-    assert report_curve.path(float).count("M") == 1
+    assert (~report_curve.points().joins).sum() == 1
