@@ -15,7 +15,7 @@ from typing import Any, Final
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.config.setting_schema import settings_of
 from helios_desktop.core.system.process import send_datagram, tune
-from helios_desktop.service.config.clusters import check_clusters
+from helios_desktop.service.config.clusters import locate_source_error
 from helios_desktop.service.config.loader import ConfigError, LoadedConfig, changed_keys, with_value
 from helios_desktop.service.config.schema import Config, ServerSettings
 from helios_desktop.service.config.validation import check_config, check_exposure
@@ -283,8 +283,10 @@ def check_files(loaded: LoadedConfig) -> Config:
 def check_sources(loaded: LoadedConfig, secrets: Mapping[str, str], access: SourceOptions) -> None:
     """Resolve the real clusters as `serve` does, without connecting or writing. Raises `ConfigError`."""
     if loaded.config.cluster.sources:
-        offline = replace(access, is_offline=True)
-        asyncio.run(check_clusters(loaded, lambda config: _open_workload(config, secrets, offline)))
+        try:
+            asyncio.run(_open_workload(loaded.config, secrets, replace(access, is_check=True)))
+        except SourceError as error:
+            raise locate_source_error(error, loaded) from None
 
 
 def serve(config: Config, read_config: Callable[[], Config], secrets: Mapping[str, str], access: SourceOptions) -> bool:

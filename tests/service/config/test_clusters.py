@@ -3,6 +3,7 @@
 import asyncio
 import socket
 from pathlib import Path
+from typing import Any
 from unittest.mock import AsyncMock
 
 import platformdirs
@@ -21,9 +22,9 @@ def user_folders(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(DATA_HOME, str(tmp_path))
 
 
-def check(file: Path, section: str) -> None:
+def check(file: Path, section: str, access: SourceOptions | None = None) -> None:
     file.write_text(f"[cluster]\n{section}\n\n[server]\nport = 0\n")
-    check_sources(read_config(file, {}, {}), {}, SourceOptions())
+    check_sources(read_config(file, {}, {}), {}, access or SourceOptions())
 
 
 @pytest.mark.parametrize(
@@ -36,6 +37,7 @@ def check(file: Path, section: str) -> None:
             "line 3: [cluster] sources, entry 2 (“127.0.0.1:1”): two clusters",
         ),
         ('sources = ["ada:hunter2@127.0.0.1:1"]', "line 2: [cluster] sources, entry 1: An address must not"),
+        ('sources = ["127.0.0.1:1", "ssh://one"]', "line 2: [cluster] sources, entry 2 (“ssh://one”): SSH access"),
         ('sources = ["127.0.0.1:1"]\nnats = "http://127.0.0.1:2"', "line 3: [cluster] nats: "),
     ],
 )
@@ -53,6 +55,23 @@ def test_error_names_the_line_of_a_saved_address(tmp_path: Path) -> None:
     (tmp_path / "profiles.toml").write_text('[profiles.prod]\nname = "prod"\naddresses = ["localhost: 8080"]\n')
 
     with pytest.raises(ConfigError, match=r"entry 1 \(“prod”\): .*profiles.toml, line 3: Address 1: The port"):
+        check(tmp_path / "gateway.toml", 'sources = ["prod"]')
+
+
+@pytest.mark.parametrize("option", ["password_file", "token_file", "ca_file", "cert_file"])
+def test_unusable_file_fails_the_check(tmp_path: Path, option: str) -> None:
+    files: dict[str, Any] = {option: tmp_path / "absent"}
+
+    with pytest.raises(ConfigError, match=r"line 2: .* entry 1 .*: Cannot read .*absent"):
+        check(tmp_path / "gateway.toml", 'sources = ["https://127.0.0.1:1"]', SourceOptions(username="ada", **files))
+
+
+def test_unusable_credential_fails_the_check(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("CREDENTIALS_DIRECTORY", str(tmp_path))
+    (tmp_path / "profiles.toml").write_text('[profiles.prod]\nname = "prod"\naddresses = ["127.0.0.1:1"]\n')
+    (tmp_path / "prod.token").write_text("token", "utf-16")
+
+    with pytest.raises(ConfigError, match="credential of “prod” is unusable"):
         check(tmp_path / "gateway.toml", 'sources = ["prod"]')
 
 
