@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from helios_system.compat import IS_WINDOWS
+from helios_system.pem_files import check_pem_file
 from helios_system.root_safety import user_id
 
 _CHECK_INTERVAL_S: Final = 1.0
@@ -104,6 +105,8 @@ class Certificates:
         # WebSockets need HTTP/1.1 (RFC 6455 §1.5).
         context.set_alpn_protocols(["http/1.1"])
         try:
+            check_pem_file(self._certificate)
+            check_pem_file(self._key)
             self._check_key_is_private()
             context.load_cert_chain(self._certificate, self._key, password=self._refuse_password)
         except ssl.SSLError as error:

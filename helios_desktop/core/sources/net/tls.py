@@ -15,6 +15,7 @@ from typing import Final
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.x509 import X509, read_pem
 from helios_desktop.core.system.certificates import system_context
+from helios_system.pem_files import MAX_PEM_BYTES, check_pem_file, check_pem_size
 
 HTTP_1: Final = "http/1.1"
 HTTP_2: Final = "h2"
@@ -114,9 +115,10 @@ class Tls:
             # Remove the test for ESPIPE when an invalid pipe raises `SSLError`.
             if isinstance(error, ssl.SSLError) or error.errno == errno.ESPIPE:
                 raise TrustError(self._invalid(path)) from None
-            # OpenSSL does not say which of the two files it cannot read.
-            if self.key_file and path == self.cert_file and os.access(path, os.R_OK):
-                path = self.key_file
+            if error.filename:
+                path = error.filename
+            elif self.key_file and path == self.cert_file and os.access(path, os.R_OK):
+                path = self.key_file  # OpenSSL does not say which of the two files it cannot read
             reason = error.strerror or os.strerror(error.errno or 0)
             raise TrustError(f"Cannot read {path}: {reason}. Check the path and its permissions.") from None
         except ValueError:  # a path from the saved clusters file may contain a null character
@@ -157,12 +159,15 @@ def _readable(path: str) -> Iterator[str]:
     other path is yielded unchanged.
 
     Raises:
-        OSError: The pipe cannot be read.
+        OSError: The file is missing, too large or a device, or the pipe cannot be read.
     """
-    if not path or not Path(path).is_fifo():  # "" means the working directory, which may be inaccessible
+    if path:  # "" means the working directory, which may be inaccessible
+        check_pem_file(Path(path))
+    if not path or not Path(path).is_fifo():
         yield path
         return
     content = _pipe_content(path)
+    check_pem_size(Path(path), len(content))
     (reading, writing) = os.pipe()
 
     def fill() -> None:
@@ -179,7 +184,8 @@ def _readable(path: str) -> Iterator[str]:
 
 @functools.cache
 def _pipe_content(path: str) -> bytes:
-    return Path(path).read_bytes()
+    with Path(path).open("rb") as pipe:
+        return pipe.read(MAX_PEM_BYTES + 1)
 
 
 def _version(path: str) -> object:
@@ -196,5 +202,5 @@ def client_certificate(tls: Tls) -> X509 | None:
     try:
         with _readable(tls.cert_file) as path:
             return read_pem(Path(path).read_bytes()) if path else None
-    except OSError:
+    except (OSError, ValueError):
         return None

@@ -13,6 +13,7 @@ from cryptography.hazmat.primitives import serialization
 from helios_desktop.core.config.cluster_config import check_tls_files
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.tls import HTTP_2, Tls, TrustError, client_certificate
+from helios_system.pem_files import MAX_PEM_BYTES
 
 ENCRYPTED = Address("https", "raft.example.com", 8443)
 PLAIN = Address("http", "localhost", 8080)
@@ -123,3 +124,20 @@ def test_encrypted_key_is_refused_without_prompt(tmp_path: Path) -> None:
 def test_no_ca_file_needs_no_access_to_the_current_folder(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Path, "is_fifo", Mock(side_effect=PermissionError))  # as after `sudo -u` in root's home
     assert Tls().context().check_hostname
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows has no /dev")
+@pytest.mark.parametrize("tls", [Tls("/dev/zero"), Tls(cert_file="/dev/zero", key_file=__file__)])
+def test_device_is_refused(tls: Tls) -> None:
+    with pytest.raises(TrustError, match="/dev/zero: It is a device"):
+        tls.context()
+    assert client_certificate(tls) is None
+
+
+def test_oversized_file_is_refused(tmp_path: Path) -> None:
+    key = tmp_path / "key.pem"
+    key.touch()
+    os.truncate(key, MAX_PEM_BYTES + 1)
+
+    with pytest.raises(TrustError, match=r"key\.pem: A PEM file must not be larger than 16 MB"):
+        Tls(cert_file=__file__, key_file=str(key)).context()
