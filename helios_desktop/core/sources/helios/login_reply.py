@@ -15,6 +15,7 @@ from helios_protocol.messages import Malformed, ServerError
 MAX_LOGIN_BYTES: Final = 1024 * 1024
 """Maximum size of a login response, which may include the user's whole profile."""
 _MAX_TOKEN_CHARACTERS: Final = 64 * 1024
+_ABOUT_PASSWORD: Final = re.compile("password|credential|unauthori[sz]ed", re.IGNORECASE)
 _WORD: Final = re.compile(r'[^\s<>"]+')
 _PLAIN_WORD: Final = re.compile(r"\W*([^\W\d_][^\W\d_A-Z]{0,14}('[a-z]{1,2})?|[A-Z]{2,5}|\d{1,3})?\W*")
 """A word of an ordinary sentence, an abbreviation or a small number, with its punctuation."""
@@ -42,6 +43,12 @@ def is_refusal(body: str) -> bool:
     if isinstance(fields, Malformed):
         return False
     return bool(fields.get("error")) or fields.get("success") is False or fields.get("ok") is False
+
+
+def blames_password(body: str) -> bool:
+    """Return whether a response's error message or plain text is about the password."""
+    message = _error_of(body) if body.lstrip().startswith(("{", "[")) else body
+    return _ABOUT_PASSWORD.search(message) is not None
 
 
 def _error_of(body: str) -> str:

@@ -4,14 +4,15 @@ import json
 
 import pytest
 
-from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.observation import Cause, ConnectionChange, Phase
 from helios_desktop.core.sources.helios.client import GatewayClient
 from helios_desktop.core.sources.helios.login_reply import is_refusal, login_of
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError
-from helios_desktop.core.sources.net.retry import is_final
+from helios_desktop.core.sources.net.retry import RetryScheduler, is_final
 from helios_protocol.endpoints import LOGIN_PATHS, LoginResponse
+from helios_protocol.timestamps import NS
 from tests.core.sources.helios.small_gateway import PASSWORD, SmallGateway, served, watched
 
 TOKEN = "tk-0123456789"
@@ -91,3 +92,32 @@ async def test_refused_password_is_sent_once(status: int) -> None:
     assert is_final(change.cause, change.diagnosis)
     assert change.detail.endswith("Wrong password")
     assert [call for call in gateway.calls if call.startswith("POST")] == ["POST /api/auth/login"]
+
+
+@pytest.mark.parametrize(
+    ("status", "body", "retry_ns"),
+    [
+        (400, "Bad Request", 60 * NS),
+        (200, '{"error":"maintenance"}', 60 * NS),
+        (200, '{"ok":false}', 60 * NS),
+        (400, '{"error":"invalid_credentials"}', None),
+        (200, '{"token":null,"message":"Invalid password"}', None),
+        (401, "", None),
+    ],
+)
+async def test_only_a_clear_refusal_ends_a_login_that_has_worked(status: int, body: str, retry_ns: int | None) -> None:
+    gateway = SmallGateway()
+    gateway.login_answers.extend([(200, ""), (status, body)])
+    retries = RetryScheduler(has_user=False)
+    async with served(gateway) as address:
+        client = GatewayClient(Endpoint(address, Credentials("admin", PASSWORD)))
+        await client.log_in(LOGIN_PATHS[0])
+
+        with pytest.raises(CallError) as raised:
+            await client.log_in(LOGIN_PATHS[0])
+        await client.close()
+    failure = raised.value.failure
+    retries.on_change("one", ConnectionChange(Phase.REJECTED, failure.cause, diagnosis=failure.diagnosis), 0)
+
+    assert failure.cause is Cause.BAD_CREDENTIALS
+    assert retries.waiting == {"one": retry_ns}
