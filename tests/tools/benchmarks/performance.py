@@ -39,8 +39,8 @@ update this page. `memory-growth` and `bad-week` are slow, and run only when nam
 {methods}
 """
 METHODS: Final = {
-    "zoom": "The demo's graphs, and bare plots with the same size and number of lines. Includes painting.",
-    "pointer": "The same graphs. The bare window moves one cursor line per plot. Includes painting.",
+    "zoom": "The demo or a noisy recording, and bare plots with the same size and number of lines. Includes painting.",
+    "pointer": "The demo's graphs. The bare window moves one cursor line per plot. Includes painting.",
     "idle": "Each window shows and records three nodes. The bare window has the same size, and redraws every second.",
     "start": "A warm start. The demo's time includes simulating and recording five minutes of history.",
     "bad-week": "Times last until the app is idle again. The crash is simulated by removing the final checkpoint.",
