@@ -38,7 +38,7 @@ def live_axes(values: Array) -> list[AxisRange]:
         (-LEAK, (-2.2e9, -2e9)),
         (LEAK + 2e7 * NOISE, (1.8e9, 2.2e9)),
         (np.array([100.0, 103]), (100, 104)),
-        (np.append(1_000 + NOISE, 900), (900, 1_100)),
+        (np.insert(1_000 + NOISE, 100, 900), (900, 1_100)),
     ],
 )
 def test_axis_fits_a_change(values: Array, limits: tuple[float, float]) -> None:

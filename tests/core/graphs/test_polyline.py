@@ -157,3 +157,11 @@ def test_lasting_value_ends_with_an_exact_step() -> None:
     line = whole_line(samples)
 
     assert line.x[line.y == 2.5].max() + 5 == line.x[line.y != 2.5].min() == samples.times_s[1_234]
+
+
+def test_brief_repeats_are_averaged() -> None:
+    samples = noise(4_320)
+
+    line = whole_line(samples._replace(values=samples.values.round()))
+
+    assert np.median(np.abs(line.y - 2.5)) < 0.1
