@@ -1,6 +1,7 @@
 """Tests for the page that lists all open clusters."""
 
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from PySide6.QtWidgets import QApplication, QLabel
@@ -9,6 +10,7 @@ from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.monitor.open_clusters import OpenCluster
+from helios_desktop.qt.clusters.all_clusters import RecentIncidents
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Stop
@@ -81,6 +83,26 @@ async def test_incident_list_spans_clusters_and_opens_events(
     assert monitor is not None
     assert window.view.incident == monitor.state.open_incidents[0]
     assert window.panels.why.isVisible() is True
+    await monitor.close_recording()
+
+
+@pytest.mark.slow
+async def test_refresh_reads_only_new_events(
+    window: MainWindow, host: FakeHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    bank = await degraded(host, await open_recorder(tmp_path / "bank.journal"))
+    monitor = bank.monitor
+    assert monitor is not None
+    incidents = RecentIncidents(bank)
+    get = Mock(wraps=monitor.log.get)
+    monkeypatch.setattr(monitor.log, "get", get)
+    (entry,) = incidents.read()
+    assert get.call_count > 1
+    get.reset_mock()
+
+    assert incidents.read() == [entry]
+
+    get.assert_called_once_with(entry.number)
     await monitor.close_recording()
 
 
