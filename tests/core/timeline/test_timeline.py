@@ -10,6 +10,7 @@ from itertools import combinations
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import given
@@ -255,3 +256,22 @@ def test_local_outage_says_whose_writes_are_unknown() -> None:
 
 def test_new_leader_in_a_minor_row_is_not_an_election() -> None:
     assert not period("leader_change", 1, 1, RowKind.STEPS, is_new_leader=True).is_election
+
+
+def test_refresh_does_not_filter_unchanged_rows_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    driver = SpecDriver()
+    driver.data |= {"state": "Follower", "leader": "node2", "term": 6}
+    driver.run(5)
+    overlaps = Mock(return_value=True)
+    monkeypatch.setattr(Row, "overlaps", overlaps)
+    event_filter = EventFilter(since_ns=0)
+    with journal_of(driver.observations, tmp_path / "a.journal") as reader:
+        timeline = read_timeline(reader)
+        counts = timeline.counts(event_filter)
+        overlaps.assert_called()
+        overlaps.reset_mock()
+
+        timeline.update()
+
+        assert timeline.counts(event_filter) == counts
+        overlaps.assert_not_called()
