@@ -127,15 +127,14 @@ async def observe(rounds: list[dict[Any, str]]) -> tuple[list[Observation], dict
             raise CallError(Failure(Cause.NOT_FOUND)) from None
 
     endpoint = Endpoint(parse_address("etcd://127.0.0.1:1"), Credentials())
-    session = etcd_session.EtcdSession(
-        endpoint, SessionOptions("127.0.0.1:1", observations.append, lambda: next(clock))
-    )
+    options = SessionOptions("127.0.0.1:1", observations.append, lambda: next(clock))
+    session = etcd_session.EtcdSession(endpoint, options)
     with (
         patch.object(EtcdClient, "read", read),
         patch.object(Scraper, "read", scrape),
         patch.object(Connector, "measure_connect", return_value=0.001),
     ):
-        async with aclosing(etcd_session._Link(endpoint, lambda: True)) as link:
+        async with aclosing(etcd_session._Link(endpoint, options)) as link:
             while waiting:
                 try:
                     await session._poll_status(link)

@@ -263,13 +263,13 @@ def test_status_is_malformed_only_without_a_node(data: object) -> None:
     assert "node_id" in body.reason or "data" in body.reason
 
 
-def test_nested_node_has_priority_over_flat_fields() -> None:
+def test_nested_node_counts_only_without_the_documented_fields() -> None:
     flat = {"node_id": "flat", "state": "Follower", "term": 3, "commit_index": 30, "last_applied": 20}
     nested_fields = {"node": {"id": "nested", "state": "Leader", "term": 4}, "indices": {"commit_index": 40}}
     assert [
         (body.node_id, body.state, body.term, body.commit_index, body.last_applied)
-        for body in map(status_of, (flat | nested_fields, flat | {"node": {"id": "nested"}}, flat | {"node": {}}))
-    ] == [("nested", "Leader", 4, 40, 20), ("nested", "Follower", 3, 30, 20), ("flat", "Follower", 3, 30, 20)]
+        for body in map(status_of, (nested_fields | {"last_applied": 20}, flat | nested_fields, flat | {"node": {}}))
+    ] == [("nested", "Leader", 4, 40, 20), ("flat", "Follower", 3, 30, 20), ("flat", "Follower", 3, 30, 20)]
     assert status_of(flat | {"node": {"id": "", "term": 9}}) == status_of(flat)
 
 

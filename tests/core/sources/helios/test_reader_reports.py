@@ -189,7 +189,7 @@ def test_partial_metrics_merge_and_full_ones_replace() -> None:
         assert report.lacking_metrics_ns == lacking_ns
 
 
-GO_STATUS = status(node={"id": "a"}, uptime_stats=tracked(50))
+GO_STATUS = status(node_id="", node={"id": "a"}, uptime_stats=tracked(50))
 RUNNING = {95: status(), 100: status(), 101: uptime(50)}
 RESTARTS: dict[str, tuple[dict[int, Any], tuple[int, int, int] | None, list[int]]] = {
     "overtaken": ({100: uptime(50), 101: uptime(45)}, None, []),
