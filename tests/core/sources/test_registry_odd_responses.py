@@ -122,7 +122,7 @@ async def observe(rounds: list[dict[Any, str]]) -> tuple[list[Observation], dict
     async def scrape(_scraper: Scraper, _member_id: str) -> MetricsResponse:
         try:
             text = f'etcd_server_id{{server_id="1"}} 1\n{waiting[0][METRICS]}'
-            return MetricsResponse(metrics_of.read_metrics(text), 0.001, None)
+            return MetricsResponse(metrics_of.read_metrics(text), 0.001, None, metrics_of.leaderless_member(text))
         except ValueError:
             raise CallError(Failure(Cause.NOT_FOUND)) from None
 
