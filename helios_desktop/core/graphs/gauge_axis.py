@@ -19,6 +19,8 @@ _MAX_OVERSIZE: Final = 3
 _MIN_NOISE_SAMPLES: Final = 8
 _MIN_NOISE_SHARE: Final = 0.6
 """Share of the variance that must come from changes between consecutive samples. It is 1 for pure noise."""
+_NOISE_DEVIATIONS: Final = 5
+"""For n samples of noise, that share has a standard deviation of about 1/√n. Many samples thus reveal a faint trend."""
 _MAX_NOISE_STEPS: Final = 10
 """Noise spans at most this many average changes. A wider range contains a spike or a dip."""
 
@@ -63,7 +65,8 @@ def _is_noise(lines: Sequence[Floats]) -> bool:
         return False
 
     changes = np.abs(np.concatenate([np.diff(line) for line in lines])) / height
-    has_trend = np.square(changes).mean() / 2 < _MIN_NOISE_SHARE * np.var(values / height)
+    min_share = max(_MIN_NOISE_SHARE, 1 - _NOISE_DEVIATIONS / math.sqrt(len(changes)))
+    has_trend = np.square(changes).mean() / 2 < min_share * np.var(values / height)
     return bool(not has_trend and changes.mean() * _MAX_NOISE_STEPS > 1)
 
 

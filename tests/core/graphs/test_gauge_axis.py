@@ -54,6 +54,13 @@ def test_flat_wide_or_noisy_gauge_starts_at_zero(values: Array) -> None:
     assert axis_of(values).low == 0
 
 
+def test_hours_of_samples_reveal_a_leak_within_noise() -> None:
+    noise = np.random.default_rng(1).uniform(-80, 80, 4_000)
+
+    assert axis_of(np.linspace(1_000, 1_090, len(noise)) + noise).omits_zero
+    assert not axis_of(1_000 + noise).omits_zero
+
+
 def test_latency_and_a_chosen_linear_scale_start_at_zero() -> None:
     data = visible({"value": LEAK})
 
