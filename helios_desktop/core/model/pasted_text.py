@@ -19,6 +19,12 @@ def unescaped(raw: str) -> str:
     return _JSON_ESCAPES.sub(lambda escapes: json.loads(f'"{escapes[0]}"'), raw)
 
 
+def spellings_of(text: str) -> list[str]:
+    """Return quoted text as it is, and in each other form that it can have in an `unescaped` message."""
+    decoded = unescaped(text)
+    return list(dict.fromkeys((text, decoded, json.dumps(decoded, ensure_ascii=False)[1:-1])))
+
+
 def member_pattern(text: str) -> re.Pattern[str]:
     """Return a pattern that finds a `JSON_MEMBER` in an `unescaped` message.
 
