@@ -225,7 +225,7 @@ def test_restart_requires_uptime_evidence(case: str) -> None:
             node.reconnect(second)
         else:
             node.receive(second, frame)
-    expected = None if restart_s is None else Restart(*(seconds * NS for seconds in restart_s))
+    expected = None if restart_s is None else Restart(restart_s[0] * NS, restart_s[1] * NS, restart_s[2] * NS)
     assert (None if node.report.restart is None else node.report.restart.value) == expected
     assert [entry.at_ns // NS for entry in node.report.statuses] == expected_seconds
 
