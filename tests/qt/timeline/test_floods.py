@@ -78,7 +78,7 @@ def test_flood_is_counted_without_full_read(timeline: Timeline) -> None:
         (540, "node1 reported an error 541 times:"),
         (-1, "node1 reported an error 590 times:"),
     ]
-    assert event_row_spy.call_count == 11
+    assert event_row_spy.call_count == 10
 
 
 @pytest.mark.parametrize("step", [4, 100])
