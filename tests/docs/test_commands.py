@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 import pytest
+import trustme
 
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.demo.embedded_gateway import embedded_gateway
@@ -134,6 +135,13 @@ def test_helios_gateway_commands_in_the_docs_work(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "password").write_text("correct horse\n")
+    monkeypatch.chdir(tmp_path)
+    authority = trustme.CA()
+    client = authority.issue_cert("client")
+    authority.cert_pem.write_to_path("ca.crt")
+    client.cert_chain_pems[0].write_to_path("client.crt")
+    client.private_key_pem.write_to_path("client.key")
+
     for arguments in shown("helios-gateway"):
         if arguments[:1] != ["user"]:
             with monkeypatch.context() as patch:

@@ -89,8 +89,9 @@ def test_damaged_journal_is_unchanged(tmp_path: Path) -> None:
 @pytest.mark.slow
 async def test_elections_get_more_checkpoints(tmp_path: Path) -> None:
     path = tmp_path / "a.journal"
+    end_s = START_S // 3_600 * 3_600 - 1  # a new hour would add a checkpoint
 
-    await record_days(path, START_S, 900, lambda second: "calm" if second < 300 else "elections")
+    await record_days(path, end_s, 900, lambda second: "calm" if second < 300 else "elections")
 
     intervals = [later - earlier for earlier, later in pairwise([0, *checkpoints(path)])]
     assert intervals[0] >= CHECKPOINT_EVERY
