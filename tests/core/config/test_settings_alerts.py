@@ -5,7 +5,7 @@ from datetime import datetime
 import pytest
 
 from helios_desktop.core.config.setting_reader import read_settings
-from helios_desktop.core.config.settings import ALL_KINDS, AlertSettings, Settings
+from helios_desktop.core.config.settings import DEFAULT_KINDS, AlertSettings, Settings
 
 FRIDAY, SATURDAY, SUNDAY = "2026-12-18", "2026-12-19", "2026-12-20"
 
@@ -16,12 +16,12 @@ def is_quiet(settings: AlertSettings, clock: str, day: str = FRIDAY) -> bool:
 
 def test_all_alerts_notify_by_default() -> None:
     settings = AlertSettings()
-    assert all(settings.notifies(kind, "prod") for kind in ALL_KINDS)
+    assert all(settings.notifies(kind, "prod") for kind in DEFAULT_KINDS)
     assert not is_quiet(settings, "00:00")
 
 
 def test_a_cluster_can_have_its_own_selection() -> None:
-    settings = AlertSettings(kinds=frozenset({"not_recording"}), clusters={"demo": frozenset(), "prod": ALL_KINDS})
+    settings = AlertSettings(kinds=frozenset({"not_recording"}), clusters={"demo": frozenset(), "prod": DEFAULT_KINDS})
     assert [settings.notifies("incident", item) for item in ("", "demo", "prod")] == [False, False, True]
     assert [settings.notifies("not_recording", item) for item in ("", "demo", "prod")] == [True, False, True]
 

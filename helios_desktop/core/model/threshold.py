@@ -1,0 +1,76 @@
+"""A user's limit for a graph, and a period in which the graph was beyond it."""
+
+from typing import Annotated
+
+import msgspec
+from msgspec import Meta, Struct
+
+from helios_protocol.timestamps import EpochNs, timestamp_or_none
+
+_Limit = Annotated[float, Meta(ge=-1e18, le=1e18)]
+
+
+class Threshold(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
+    """A user's limit for one graph, in the graph's unit. Exactly one of `above` and `below` is set."""
+
+    above: _Limit | None = None
+    below: _Limit | None = None
+    for_s: Annotated[int, Meta(ge=0, le=86_400)] = 0
+    notify: bool = True
+
+    def __post_init__(self) -> None:
+        if (self.above is None) == (self.below is None):
+            raise ValueError("set either above or below")
+
+    @property
+    def limit(self) -> float:
+        """The value of `above` or `below`."""
+        return self.above or self.below or 0.0
+
+    def excess(self, value: float) -> float:
+        """Return by how much a value is beyond the limit. Zero or less means that it is within."""
+        return value - self.limit if self.below is None else self.limit - value
+
+
+class Breach(Struct, frozen=True, tag=True):
+    """Body of `threshold_crossed` and `threshold_ended` events: a period in which a graph was beyond its threshold.
+
+    Attributes:
+        graph: The threshold's key in the settings.
+        title: A phrase such as `Commits below 5/s`.
+        node: The node of the line with the `worst` value, or "".
+        worst_ns: When the message with the `worst` value arrived.
+        until_ns: When the graph returned within its limit, or None. Without `is_end_seen`, it is a lower bound.
+        is_closed: Whether the graph has stayed within its limit for long enough, or the threshold was removed.
+        is_removed: Whether it was closed because its threshold is no longer in the settings.
+    """
+
+    graph: str
+    threshold: Threshold
+    title: str
+    since_ns: EpochNs
+    worst: float
+    worst_text: str
+    node: str = ""
+    until_ns: EpochNs | None = None
+    is_end_seen: bool = False
+    is_closed: bool = False
+    is_removed: bool = False
+    worst_ns: EpochNs = 0
+
+    def summary(self, event_type: str = "") -> str:
+        """Return a line like `Lag above 100: peak 412 on node2`."""
+        extreme = "peak" if self.threshold.below is None else "lowest"
+        ended = " ended" if event_type == "threshold_ended" else ""
+        return f"{self.title}{ended}: {extreme} {self.worst_text}" + (f" on {self.node}" if self.node else "")
+
+    def record(self) -> dict[str, object]:
+        """Return a JSON object with `graph`, the threshold's keys, `worst`, `node_id`, `since` and `until`."""
+        return {
+            "graph": self.graph,
+            **msgspec.structs.asdict(self.threshold),
+            "worst": self.worst,
+            "node_id": self.node or None,
+            "since": timestamp_or_none(self.since_ns),
+            "until": timestamp_or_none(self.until_ns if self.is_end_seen else None),
+        }
