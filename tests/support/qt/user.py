@@ -37,9 +37,18 @@ _MENU_MOTIONS = 8
 """Number of mouse moves to send to a new menu, which ignores clicks until the cursor has moved."""
 
 
+def _finish_layout(widget: QWidget) -> None:
+    """Apply pending layouts, which may move or uncover the widget. Each round reaches one more of its ancestors."""
+    QApplication.sendPostedEvents()
+    parent = widget.parentWidget()
+    while parent is not None:
+        QApplication.sendPostedEvents(None, QEvent.Type.LayoutRequest)
+        parent = parent.parentWidget()
+
+
 def _place(widget: QWidget, at: QPoint | None) -> QPoint:
     """Map `at` (by default, the widget's centre) to window coordinates. Fail if the widget is hidden or covered."""
-    QApplication.sendPostedEvents()  # a pending layout may move it
+    _finish_layout(widget)
     if at is None:
         at = widget.rect().center()
         if isinstance(widget, QCheckBox | QRadioButton):
@@ -110,7 +119,7 @@ def links(text: QTextBrowser) -> dict[str, int]:
 
 def click_link(text: QTextBrowser, target: str) -> None:
     """Scroll to the first link whose URL starts with `target`, and click it."""
-    QApplication.sendPostedEvents()
+    _finish_layout(text)
     cursor = QTextCursor(text.document())
     cursor.setPosition(next(at for link, at in links(text).items() if link.startswith(target)))
     if not text.viewport().rect().contains(text.cursorRect(cursor)):
