@@ -25,7 +25,7 @@ from msgspec.structs import replace
 from helios_desktop.core.alerts import notification_log
 from helios_desktop.core.alerts.alert import Alert, AlertKey, AlertProblem
 from helios_desktop.core.alerts.channels import AlertChannel
-from helios_desktop.core.alerts.conditions import Alerts, appears_resolved, ending_keys, is_reporting
+from helios_desktop.core.alerts.conditions import THRESHOLD_REMOVED, Alerts, appears_resolved, ending_keys, is_reporting
 from helios_desktop.core.alerts.notification_log import NotificationLog, SentAlert
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.settings import AlertKind
@@ -67,6 +67,7 @@ class AlertCheck:
         channels: The configured channels.
         has_lease: Whether this recorder sends the cluster's alerts; False for a standby.
         muted: The keys of muted alerts. Their entries get no updates, but can be resolved.
+        thresholds: The keys of the cluster's thresholds, or None if a recorder checks them instead of this process.
     """
 
     cluster: str
@@ -78,6 +79,7 @@ class AlertCheck:
     channels: Collection[AlertChannel]
     has_lease: bool
     muted: Collection[AlertKey] = ()
+    thresholds: Collection[str] | None = None
 
     def decides(self, kind: AlertKind) -> bool:
         """Return whether this recorder is responsible for sending alerts of this kind.
@@ -89,10 +91,10 @@ class AlertCheck:
     def can_see(self, alert: Alert) -> bool:
         """Return whether this recorder has the data to confirm that the alert still applies.
 
-        An incident stays open while no server is reporting, even though the problem may be over. Its alert cannot be
-        confirmed during that time.
+        An incident or a breach stays open while no server is reporting, even though the problem may be over. Its alert
+        cannot be confirmed during that time.
         """
-        return alert.kind != "incident" or any(map(is_reporting, self.state.active_observers))
+        return alert.kind not in ("incident", "threshold") or any(map(is_reporting, self.state.active_observers))
 
     def is_current(self, alert: Alert) -> bool:
         """Return whether an active alert's problem is ongoing, as far as this recorder knows.
@@ -100,6 +102,11 @@ class AlertCheck:
         An alert stays active for a short time after its problem ends, in case it recurs. The result is then False.
         """
         return alert.key not in ending_keys(self.alerts, self.state)
+
+    def unseen_end_text(self, entry: SentAlert) -> str:
+        """Return the text that resolves an entry whose end this recorder did not see."""
+        is_removed = entry.kind == "threshold" and self.thresholds is not None and entry.subject not in self.thresholds
+        return f"{entry.active.text} {THRESHOLD_REMOVED}" if is_removed else entry.active.text
 
     def end_of(self, number: int | None) -> Alert | None:
         """Return the resolved alert with this sequence number, or None if there is no match or `number` is None."""
@@ -272,7 +279,7 @@ class Reconciler:
             if is_delayed or not appears_resolved(entry.key, active.nodes, check.state, active.troubles):
                 return entry
             until_ns = check.alerts.checked_ns - (UNSEEN_END_CHECKS - 1) * NS
-            ended = notification_log.with_resolution(entry, active.text, until_ns, is_end_seen=False)
+            ended = notification_log.with_resolution(entry, check.unseen_end_text(entry), until_ns, is_end_seen=False)
         else:
             text = active.text if entry.kind == "observer_lost" and seen.is_end_seen else seen.text
             ended = notification_log.with_resolution(entry, text, seen.until_ns or 0, is_end_seen=seen.is_end_seen)

@@ -27,6 +27,11 @@ class Threshold(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=T
         """The value of `above` or `below`."""
         return self.above or self.below or 0.0
 
+    @property
+    def direction(self) -> str:
+        """The side of the limit that is bad: `above` or `below`."""
+        return "above" if self.below is None else "below"
+
     def excess(self, value: float) -> float:
         """Return by how much a value is beyond the limit. Zero or less means that it is within."""
         return value - self.limit if self.below is None else self.limit - value
