@@ -23,6 +23,7 @@ from urllib.parse import unquote
 import msgspec
 from msgspec import Meta, Struct
 
+from helios_desktop.core.config.cluster_names import cluster_keys
 from helios_desktop.core.config.secrets import SecretKind, Secrets
 from helios_desktop.core.config.toml_file import (
     EditError,
@@ -124,6 +125,14 @@ class SavedCluster(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fiel
             return False
         root, _slash, listed_name = self.addresses[0].rpartition("/")
         return root.endswith(CLUSTER_PREFIX) and detail_of(unquote(listed_name)) == self.name
+
+    @property
+    def settings_keys(self) -> tuple[str, ...]:
+        """The names under which `settings.toml` may list this cluster. See `cluster_keys`."""
+        try:
+            return cluster_keys(parse_addresses("\n".join(self.addresses)), self.id)
+        except AddressError:
+            return (self.id,)
 
     def answers_to(self, name: str) -> bool:
         """Return whether `name` is this cluster's ID or, ignoring case, its name."""
