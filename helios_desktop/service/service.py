@@ -14,10 +14,12 @@ from typing import Any, Final
 
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.config.setting_schema import settings_of
+from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.system.process import send_datagram, tune
 from helios_desktop.service.config.clusters import locate_source_error
 from helios_desktop.service.config.loader import ConfigError, LoadedConfig, changed_keys, with_value
 from helios_desktop.service.config.schema import Config, ServerSettings
+from helios_desktop.service.config.user_settings import check_user_settings
 from helios_desktop.service.config.validation import check_config, check_exposure
 from helios_desktop.service.overview import simulate
 from helios_desktop.service.plugins import PLUGINS
@@ -281,12 +283,13 @@ def check_files(loaded: LoadedConfig) -> Config:
 
 
 def check_sources(loaded: LoadedConfig, secrets: Mapping[str, str], access: SourceOptions) -> None:
-    """Resolve the real clusters as `serve` does, without connecting or writing. Raises `ConfigError`."""
+    """Resolve the real clusters as `serve` does and check `settings.toml`, without connecting. Raises `ConfigError`."""
     if loaded.config.cluster.sources:
         try:
             asyncio.run(_open_workload(loaded.config, secrets, replace(access, is_check=True)))
         except SourceError as error:
             raise locate_source_error(error, loaded) from None
+        check_user_settings(SettingsFile())
 
 
 def serve(config: Config, read_config: Callable[[], Config], secrets: Mapping[str, str], access: SourceOptions) -> bool:

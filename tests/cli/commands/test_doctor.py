@@ -44,13 +44,30 @@ def test_unsupported_saved_cluster_is_noted(settings: SettingsFile, tmp_path: Pa
     assert record["text"] == "This installation cannot connect to 1 saved cluster."
 
 
+def test_thresholds_are_listed(settings: SettingsFile, tmp_path: Path) -> None:
+    out = io.StringIO()
+    settings.path.write_text('[alerts.thresholds."raft1:8443"]\nlag = { above = 9 }\nlga = { above = 9 }\nterm = 5\n')
+
+    assert doctor(settings, SavedClusters(tmp_path), as_json=True, out=out) == ExitCode.SUCCESS
+
+    records = map(json.loads, out.getvalue().splitlines())
+    valid, misspelt, malformed = (record for record in records if record["step"] == "threshold")
+    assert (valid["outcome"], valid["text"]) == ("ok", "raft1:8443: Lag above 9.")
+    assert misspelt["advice"].startswith("No data: ")
+    assert malformed["text"].startswith("settings.toml, line 4: The threshold “term” is ignored.")
+
+
 def test_failed_step_exit_code_and_json(settings: SettingsFile, tmp_path: Path) -> None:
     out = io.StringIO()
     saved_clusters = SavedClusters(tmp_path)
     saved_clusters.path.write_text("[")
     assert doctor(settings, saved_clusters, as_json=True, out=out) == ExitCode.FAILURE
     records = [json.loads(line) for line in out.getvalue().splitlines()]
-    assert [record["step"] for record in records] == list(DiagnosticStep)
+    assert [record["step"] for record in records] == [
+        DiagnosticStep.VERSIONS,
+        DiagnosticStep.QT,
+        DiagnosticStep.SETTINGS,
+    ]
     assert records[-1] | {"took_s": 0} == {
         "type": "doctor",
         "step": "settings",

@@ -1,0 +1,39 @@
+"""A recorder reports what is wrong with its `settings.toml`."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import platformdirs
+import pytest
+
+from helios_desktop.core.config.resolve import SourceOptions
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.model.threshold import Threshold
+from helios_desktop.service.config.loader import ConfigArgument, ConfigError, read_config
+from helios_desktop.service.config.user_settings import log_unmatched_thresholds
+from helios_desktop.service.service import check_sources
+from tests.support.fakes import FakeCluster
+from tests.support.systems import DATA_HOME
+
+
+def test_check_config_reports_settings(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(platformdirs, "user_config_dir", lambda *_args, **_options: str(tmp_path))
+    monkeypatch.setenv(DATA_HOME, str(tmp_path))
+    SettingsFile().path.write_text("[alerts.thresholds.prod]\nlag = 5\nterm = {}\n", encoding="utf-8")
+    loaded = read_config(None, {}, {("cluster", "sources"): ConfigArgument("--cluster", ["localhost:8080"])})
+
+    with pytest.raises(ConfigError, match=r"settings.toml, line 2: .*\n.*settings.toml, line 3: "):
+        check_sources(loaded, {}, SourceOptions())
+
+
+def test_unmatched_table_is_logged(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    file = SettingsFile(tmp_path)
+    file.path.write_text("[alerts.thresholds.emptied]\n", encoding="utf-8")
+    for table in ("prod", "porod"):
+        file.put_threshold([table], "lag", Threshold(above=5))
+
+    log_unmatched_thresholds(file, [replace(FakeCluster().monitor.config, saved_id="prod")])
+
+    (message,) = caplog.messages
+    assert "“porod” have no data" in message
+    assert message.endswith("Use one of: prod")
