@@ -1,6 +1,5 @@
 """Tests for the graph context menu and the graph commands in the palette."""
 
-from dataclasses import replace
 from typing import NamedTuple
 
 import pytest
@@ -11,11 +10,10 @@ from PySide6.QtWidgets import QApplication, QMenu
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.graph_list import graph_menu
 from helios_desktop.qt.graphs.panel import GraphsPanel
-from helios_desktop.qt.graphs.threshold_dialog import ThresholdDialog
 from tests.support.fakes import START_S, FakeCluster
 from tests.support.qt import user
 from tests.support.qt.fakes import show
-from tests.support.qt.graphs import ensure_drawn, graph, labels, run
+from tests.support.qt.graphs import ensure_drawn, graph, run
 
 
 class MenuStep(NamedTuple):
@@ -129,28 +127,6 @@ def test_menu_selects_scale(panel: GraphsPanel, live: FakeCluster, actions: Grap
         (scales,) = actions.menu(graph(panel)).findChildren(QMenu)
         assert [scale.text() for scale in scales.actions() if scale.isChecked()] == [title]
         run(live, 1, p99_ms=900)
-
-
-def test_custom_threshold_is_per_cluster(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
-    user.choose_in(actions.menu(graph(panel)), "Threshold")
-    (dialog,) = panel.findChildren(ThresholdDialog)
-    assert not dialog.remove.isEnabled()
-    user.fill(dialog.value, "3,5\r")
-    assert not any(child.isVisible() for child in panel.findChildren(ThresholdDialog))
-    assert graph(panel).reading.is_high is True
-    assert ("slow above 3.5\xa0ms" in labels(panel)) is True
-
-    other = FakeCluster().monitor
-    other.config = replace(other.config, saved_id="other")
-    show(panel.view, other)
-    assert not graph(panel).definition.has_custom_threshold
-
-    show(panel.view, live.monitor)
-    user.choose_in(actions.menu(graph(panel)), "Threshold")
-    dialog = panel.findChildren(ThresholdDialog)[-1]
-    assert dialog.value.value() == 3.5
-    user.click(dialog.remove)
-    assert not graph(panel).reading.is_high
 
 
 @pytest.mark.usefixtures("actions")

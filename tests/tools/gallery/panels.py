@@ -26,7 +26,7 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.password_dialog import PasswordDialog
 from helios_desktop.qt.graphs.graph_list import GraphList
 from helios_desktop.qt.graphs.panel import GraphsPanel
-from helios_desktop.qt.graphs.threshold_dialog import ThresholdDialog
+from helios_desktop.qt.graphs.threshold_dialog import ThresholdDialog, ask_threshold
 from helios_desktop.qt.graphs.time_range import RangeDialog
 from helios_desktop.qt.inspector.side_panel import SidePanel
 from helios_desktop.qt.navigation.state import SidePage
@@ -125,7 +125,7 @@ async def _compare(stage: Stage) -> QWidget:
 
 async def _threshold(stage: Stage) -> QWidget:
     latency, *_ = standard_graphs()
-    ThresholdDialog(latency, stage.window).open()
+    ask_threshold(latency, stage.window.view, stage.window)
     return await stage.find(ThresholdDialog)
 
 
