@@ -130,5 +130,5 @@ def play(recording: list[Observation]) -> tuple[ClusterState, list[Event]]:
         add_samples(book, before, state, observation)
         events += new_events
         if observation.kind is Kind.FRAME:
-            assert sum(not event.is_derived for event in new_events) == 1
+            assert sum(event.observation is observation and not event.is_derived for event in new_events) == 1
     return state, events
