@@ -61,6 +61,11 @@ def latency_spike_bars(periods: Iterable[Row]) -> list[FaultBar]:
     return [_bar(row, "", is_critical=False) for row in periods if row.spike]
 
 
+def breach_bars(periods: Iterable[Row]) -> list[FaultBar]:
+    """Return one bar per breach of a threshold. Each is drawn only on its own graph (see `bars_on`)."""
+    return [_bar(row, "", is_critical=False) for row in periods if row.breach]
+
+
 def _bar(row: Row, word: str, *, is_critical: bool) -> FaultBar:
     return FaultBar(
         since_ns=row.at_ns,

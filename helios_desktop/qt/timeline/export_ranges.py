@@ -74,7 +74,7 @@ def export_ranges(
     row = view.nav_state.row
     if (description := view.description) is not None:
         opened = ExportRange("This incident", TimeWindow(*description.range_ns), description.about)
-    elif row is not None and row.spike:
+    elif row is not None and (row.spike or row.breach):
         opened = _around(view, row, "This")
     else:
         opened = None
@@ -94,11 +94,12 @@ def export_ranges(
 
 
 def _around(view: ViewContext, row: Row, determiner: str) -> ExportRange:
-    """Return the range around a row's incident or latency spike."""
+    """Return the range around a row's incident, latency spike or breach."""
     if row.incident is not None:
         description = describe_incident(row.incident, view.latest, zone_of(view.times), row.until_ns)
         return ExportRange(f"{determiner} incident", TimeWindow(*description.range_ns), row.incident.key)
 
     end_ns = view.end_ns if row.is_lasting else row.until_ns
     window = TimeWindow(row.at_ns - _SPIKE_MARGIN_NS, end_ns + _SPIKE_MARGIN_NS)
-    return ExportRange(f"{determiner} latency spike", window, (row.key, row.at_ns))
+    noun = "latency spike" if row.spike else "threshold breach"
+    return ExportRange(f"{determiner} {noun}", window, (row.key, row.at_ns))

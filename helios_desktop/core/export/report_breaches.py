@@ -1,0 +1,56 @@
+"""Add the graphs whose thresholds were breached to a report's charts."""
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
+from itertools import islice
+from typing import Final
+
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.definitions import LATENCY, GraphDefinition, GraphLine, threshold_graph
+from helios_desktop.core.graphs.periods import SeriesSource
+from helios_desktop.core.graphs.rates import counter_rates
+from helios_desktop.core.model.threshold import Threshold
+from helios_desktop.core.projection.history.series import Series, SeriesKey, SeriesLike
+
+MAX_BREACHED_GRAPHS: Final = 10
+
+
+def with_breached_graphs(
+    graphs: Sequence[GraphDefinition], thresholds: Mapping[str, Threshold], series: Collection[SeriesKey]
+) -> list[GraphDefinition]:
+    """Return `graphs` with their thresholds, followed by the other graphs that have one.
+
+    Args:
+        graphs: The graphs that the chart shows anyway.
+        thresholds: The breached thresholds, by `GraphDefinition.threshold_key`.
+        series: The keys of all known series.
+    """
+    all_graphs = list(graphs)
+    shown_lines = [graph.lines(series, ClusterState()) for graph in graphs]
+    for key, threshold in islice(thresholds.items(), MAX_BREACHED_GRAPHS):
+        if (graph := threshold_graph(key, series)) is None:
+            continue
+        latency_choice = key.removeprefix(f"{LATENCY}:") if graph.key == LATENCY else ""
+        graph = replace(graph, threshold=threshold.limit, custom_threshold=threshold, latency_choice=latency_choice)
+
+        lines = graph.lines(series, ClusterState())
+        if lines in shown_lines:
+            all_graphs[shown_lines.index(lines)] = graph
+        else:
+            all_graphs.append(graph)
+    return all_graphs
+
+
+def plotted_series(store: SeriesSource, key: SeriesKey) -> SeriesLike | None:
+    """Return the values that a graph shows for a series, or None if there are none. A counter is shown as its rate."""
+    series = store.get(key)
+    if series is None or key.kind != "counter":
+        return series
+    delays = store.get(SeriesKey("delay", "", "value", key.observer)) or Series()
+    rates = counter_rates(series, delays).shown
+    return rates if len(rates.times_s) else None
+
+
+def as_plotted(line: GraphLine) -> GraphLine:
+    """Return the line for a `plotted_series`, whose rates must not be taken for a counter's totals."""
+    return line._replace(key=line.key._replace(kind="gauge")) if line.key.kind == "counter" else line
