@@ -5,6 +5,8 @@ from dataclasses import replace
 from itertools import islice
 from typing import Final
 
+from msgspec import structs
+
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.definitions import LATENCY, GraphDefinition, GraphLine, threshold_graph
 from helios_desktop.core.graphs.periods import SeriesSource
@@ -26,19 +28,26 @@ def with_breached_graphs(
         series: The keys of all known series.
     """
     all_graphs = list(graphs)
-    shown_lines = [graph.lines(series, ClusterState()) for graph in graphs]
+    shown_lines = [_main_lines(graph, series) for graph in graphs]
     for key, threshold in islice(thresholds.items(), MAX_BREACHED_GRAPHS):
         if (graph := threshold_graph(key, series)) is None:
             continue
         latency_choice = key.removeprefix(f"{LATENCY}:") if graph.key == LATENCY else ""
-        graph = replace(graph, threshold=threshold.limit, custom_threshold=threshold, latency_choice=latency_choice)
-
-        lines = graph.lines(series, ClusterState())
-        if lines in shown_lines:
-            all_graphs[shown_lines.index(lines)] = graph
-        else:
+        lines = _main_lines(graph, series)
+        if lines not in shown_lines:
             all_graphs.append(graph)
+            shown_lines.append(lines)
+
+        place = shown_lines.index(lines)
+        all_graphs[place] = replace(
+            all_graphs[place], threshold=threshold.limit, custom_threshold=threshold, latency_choice=latency_choice
+        )
     return all_graphs
+
+
+def _main_lines(graph: GraphDefinition, series: Collection[SeriesKey]) -> list[GraphLine]:
+    lines = graph.lines(series, ClusterState())
+    return [line for line in lines if not line.key.is_bound] or lines
 
 
 def plotted_series(store: SeriesSource, key: SeriesKey) -> SeriesLike | None:
@@ -53,4 +62,4 @@ def plotted_series(store: SeriesSource, key: SeriesKey) -> SeriesLike | None:
 
 def as_plotted(line: GraphLine) -> GraphLine:
     """Return the line for a `plotted_series`, whose rates must not be taken for a counter's totals."""
-    return line._replace(key=line.key._replace(kind="gauge")) if line.key.kind == "counter" else line
+    return line._replace(key=structs.replace(line.key, kind="gauge")) if line.key.kind == "counter" else line
