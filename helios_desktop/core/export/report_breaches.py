@@ -8,7 +8,7 @@ from typing import Final
 from msgspec import structs
 
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.graphs.definitions import LATENCY, GraphDefinition, GraphLine, threshold_graph
+from helios_desktop.core.graphs.definitions import GraphDefinition, GraphLine, threshold_graph
 from helios_desktop.core.graphs.periods import SeriesSource
 from helios_desktop.core.graphs.rates import counter_rates
 from helios_desktop.core.model.threshold import Threshold
@@ -32,7 +32,6 @@ def with_breached_graphs(
     for key, threshold in islice(thresholds.items(), MAX_BREACHED_GRAPHS):
         if (graph := threshold_graph(key, series)) is None:
             continue
-        latency_choice = key.removeprefix(f"{LATENCY}:") if graph.key == LATENCY else ""
         lines = _main_lines(graph, series)
         if lines not in shown_lines:
             all_graphs.append(graph)
@@ -40,7 +39,10 @@ def with_breached_graphs(
 
         place = shown_lines.index(lines)
         all_graphs[place] = replace(
-            all_graphs[place], threshold=threshold.limit, custom_threshold=threshold, latency_choice=latency_choice
+            all_graphs[place],
+            threshold=threshold.limit,
+            custom_threshold=threshold,
+            latency_choice=graph.latency_choice,
         )
     return all_graphs
 
