@@ -47,7 +47,7 @@ def with_breached_graphs(
     return all_graphs
 
 
-def _main_lines(graph: GraphDefinition, series: Collection[SeriesKey]) -> list[GraphLine]:
+def _main_lines(graph: GraphDefinition, series: Collection[SeriesKey]) -> Sequence[GraphLine]:
     lines = graph.lines(series, ClusterState())
     return [line for line in lines if not line.key.is_bound] or lines
 

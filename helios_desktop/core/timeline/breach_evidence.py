@@ -3,8 +3,6 @@
 from collections.abc import Iterable
 from typing import Final
 
-from helios_desktop.core.graphs.definitions import LATENCY, METRIC
-from helios_desktop.core.graphs.query import SAME_TIME_NS
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.threshold import Breach
@@ -12,18 +10,20 @@ from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.sources.registry import read_frame
 
 _MESSAGES: Final = frozenset({Kind.FRAME, Kind.REST})
+_PRECISION_NS: Final = 1_000
+"""Maximum error of a sample's time, which is stored as a float."""
 
 
 def worst_range(breach: Breach) -> RangeNs:
-    """Return the range in which the worst message arrived. A sample's time is less precise than its message's."""
-    return breach.worst_ns - SAME_TIME_NS, breach.worst_ns + SAME_TIME_NS
+    """Return the range in which the worst message arrived."""
+    return breach.worst_ns - _PRECISION_NS, breach.worst_ns + _PRECISION_NS
 
 
 def worst_message(breach: Breach, candidates: Iterable[Observation]) -> Observation | None:
     """Choose the worst message among the observations in `worst_range`, or return None if there is no message."""
-    if breach.graph.startswith(f"{LATENCY}:"):
+    if breach.graph.startswith("latency:"):
         wanted_type = "latency"
-    elif breach.graph.startswith(METRIC):
+    elif breach.graph.startswith("metric:"):
         wanted_type = "metrics"
     else:
         wanted_type = "status"

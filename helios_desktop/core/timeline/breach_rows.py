@@ -59,7 +59,7 @@ class BreachRowBuilder:
     def rows(self, live: ClusterState | None, now_ns: EpochNs) -> list[Row]:
         """Return the rows, unsorted. Only those of open breaches are built anew. `live` is None for a recording."""
         state = live or self._last_run_end or ClusterState()
-        if state.breaches.keys() != self._open_graphs:
+        if frozenset(state.breaches) != self._open_graphs:
             self._open_graphs = frozenset(state.breaches)
             self._past_rows = list(self._build_past_rows(self._open_graphs))
 
