@@ -78,7 +78,17 @@ def test_json_lines_begin_with_the_metadata(tmp_path: Path, many_events: list[Ev
         "sources": ["http://a:8080", "http://b:8081"],
         "range": {"from": "2024-01-15T10:30:00.123456789Z", "to": "2024-01-15T10:34:09.123456789Z"},
         "filter": {
-            "kinds": ["elections", "errors", "faults", "membership", "notes", "other", "outages", "snapshots"],
+            "kinds": [
+                "elections",
+                "errors",
+                "faults",
+                "membership",
+                "notes",
+                "other",
+                "outages",
+                "snapshots",
+                "thresholds",
+            ],
             "types": None,
             "hidden_types": [],
             "text": "number",
