@@ -7,7 +7,7 @@ from helios_desktop.cli.output import print_message
 from helios_desktop.core.config.cluster_config import retention_limits
 from helios_desktop.core.config.setting_reader import ConfigProblem
 from helios_desktop.core.config.settings import AlertSettings
-from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.config.settings_file import SettingsFile, beyond_thresholds
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.system.threads import in_thread
 
@@ -27,7 +27,7 @@ class LiveSettings:
 
     def retention(self) -> RetentionLimits:
         """Return the current limits for the history."""
-        return retention_limits(self._settings.recording, is_valid=not self._problems)
+        return retention_limits(self._settings.recording, is_valid=not beyond_thresholds(self._problems))
 
     async def follow(self, err: TextIO | None) -> None:
         """Reload the file until cancelled, and print each new problem to `err`, if given."""
