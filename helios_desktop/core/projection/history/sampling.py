@@ -13,7 +13,7 @@ from helios_desktop.core.cluster.state import ClusterState, IntervalMean, Observ
 from helios_desktop.core.diagnosis.rules.catalog import GRAPHS
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import CONNECTED, STATUS_PERIOD_NS, Kind, Observation
-from helios_desktop.core.projection.history.metric_history import sample_metrics
+from helios_desktop.core.projection.history.metric_history import end_stale_metrics, sample_metrics
 from helios_desktop.core.projection.history.series import (
     ALL_RPCS,
     ROUND_TRIP_VALID_S,
@@ -62,6 +62,8 @@ def add_samples(store: SeriesStore, before: ClusterState, after: ClusterState, o
             sample_metrics(store, before, after, other)
     else:
         sample_metrics(store, before, after, observer)
+    if observation.kind is Kind.TICK:
+        end_stale_metrics(store, after)
     _sample_ranges(store, before, after, observation)
     if observer is not None and has_status and old_status is None:
         _name_sender(store, after, observer)
