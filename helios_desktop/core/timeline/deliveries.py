@@ -8,6 +8,7 @@ from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.delivery import DELIVERY_TYPES, Delivery
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.threshold import Breach
 from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.projection.history.event_log import EventLog
 from helios_protocol.timestamps import EpochNs
@@ -28,6 +29,11 @@ class AlertTopic(NamedTuple):
     kind: str
     subject: str
     span_ns: RangeNs
+
+
+def breach_topic(breach: Breach, until_ns: EpochNs) -> AlertTopic:
+    """Return the topic of a breach that lasted at least until `until_ns`."""
+    return AlertTopic("threshold", breach.graph, (breach.since_ns, until_ns))
 
 
 def _dated(events: Iterable[Event]) -> list[DatedDelivery]:

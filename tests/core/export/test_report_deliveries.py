@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.delivery import delivery_observation
 from helios_desktop.core.text.formatting import time_text
+from tests.support.breaches import LATENCY_KEY, BreachDriver
 from tests.support.deliveries import SENT
 from tests.support.reducer_driver import STOPPED, THREE, ReducerDriver
 from tests.support.reports import record, report, section
@@ -45,3 +46,20 @@ def test_report_says_when_someone_was_told(tmp_path: Path) -> None:
         [time_text(sent_ns, UTC), "Alert sent to the webhook: <b>node3</b> is down."],
     ]
     assert len(rows(until_ns=None)) == 3
+
+
+def test_report_of_a_breach_lists_its_later_resolution(tmp_path: Path) -> None:
+    driver = BreachDriver()
+    driver.exceed(25, 30)
+    sent = replace(SENT, kind="threshold", subject=LATENCY_KEY, since_ns=driver.breach.since_ns, text="Slow.")
+    driver.see(delivery_observation(driver.now_ns, sent))
+    driver.recover()
+    driver.see(delivery_observation(driver.now_ns, replace(sent, is_resolution=True)))
+    path = record(tmp_path / "run.helios", driver.observations)
+
+    table = section(report(path, until_ns=driver.now_ns - 1), "Notifications")
+
+    assert [row.all("td")[1].text for row in table.all("tr")[1:]] == [
+        "Alert sent to the webhook: Slow.",
+        "Resolution sent to the webhook: Slow.",
+    ]
