@@ -32,7 +32,7 @@ from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.diagnosis.rules.rule import HEALTH
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health
-from helios_protocol.timestamps import NS
+from helios_protocol.timestamps import NS, EpochNs
 
 OWN_KINDS: Final[frozenset[AlertKind]] = frozenset({"not_recording"})
 """Alert kinds that concern only this process, and which other recorders cannot send or resolve."""
@@ -103,10 +103,11 @@ class AlertCheck:
         """
         return alert.key not in ending_keys(self.alerts, self.state)
 
-    def unseen_end_text(self, entry: SentAlert) -> str:
-        """Return the text that resolves an entry whose end this recorder did not see."""
+    def with_unseen_end(self, entry: SentAlert, until_ns: EpochNs) -> SentAlert:
+        """Resolve an entry whose end this recorder did not see."""
         is_removed = entry.kind == "threshold" and self.thresholds is not None and entry.subject not in self.thresholds
-        return f"{entry.active.text} {THRESHOLD_REMOVED}" if is_removed else entry.active.text
+        text = f"{entry.active.text} {THRESHOLD_REMOVED}" if is_removed else entry.active.text
+        return notification_log.with_resolution(entry, text, until_ns, is_end_seen=False, is_withdrawn=is_removed)
 
     def end_of(self, number: int | None) -> Alert | None:
         """Return the resolved alert with this sequence number, or None if there is no match or `number` is None."""
@@ -279,10 +280,12 @@ class Reconciler:
             if is_delayed or not appears_resolved(entry.key, active.nodes, check.state, active.troubles):
                 return entry
             until_ns = check.alerts.checked_ns - (UNSEEN_END_CHECKS - 1) * NS
-            ended = notification_log.with_resolution(entry, check.unseen_end_text(entry), until_ns, is_end_seen=False)
+            ended = check.with_unseen_end(entry, until_ns)
         else:
             text = active.text if entry.kind == "observer_lost" and seen.is_end_seen else seen.text
-            ended = notification_log.with_resolution(entry, text, seen.until_ns or 0, is_end_seen=seen.is_end_seen)
+            ended = notification_log.with_resolution(
+                entry, text, seen.until_ns or 0, is_end_seen=seen.is_end_seen, is_withdrawn=seen.is_withdrawn
+            )
             if seen in check.changed and check.decides(entry.kind):
                 return ended
         checks = self._count("over", active.id, entry.objections)
