@@ -4,13 +4,16 @@ from pathlib import Path
 
 import pytest
 
+from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.event_json import row_record
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.threshold import Breach
+from helios_desktop.core.model.observation import tick
+from helios_desktop.core.model.threshold import Breach, Threshold
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.timeline.breach_rows import BreachRowBuilder
+from helios_desktop.core.timeline.change_text import describe_change
 from helios_desktop.core.timeline.row import Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 from helios_protocol.timestamps import format_timestamp
@@ -150,3 +153,10 @@ def test_saved_range_that_begins_inside_breach(tmp_path: Path, until_s: int, is_
     with JournalReader(tmp_path / "part.helios") as reader:
         row = only_breach(read_timeline(reader))
     assert (row.at_ns, row.is_end_missed) == (since_ns, is_end_missed)
+
+
+def test_end_of_breach_keeps_the_case_of_its_metric() -> None:
+    breach = Breach("metric:gauge:queue", Threshold(above=5), "queue above 5", 1, 7, "7", is_closed=True)
+    event = inferred("threshold_ended", "", breach, tick(2), before=None)
+
+    assert describe_change(event).subject == "queue above 5 ended: peak 7."
