@@ -17,6 +17,7 @@ from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.faults import Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_protocol.topics import Topic
 from tests.support.files import FIXTURES
 from tests.support.spec_server import spec_server
 from tests.support.waiting import until
@@ -84,6 +85,20 @@ async def test_events_end_with_the_connection(nodes: Nodes) -> None:
     async with asyncio.timeout(60):
         await following
         assert [incident async for incident in incidents] == []
+
+
+async def test_events_omit_the_monitors_requests(nodes: Nodes) -> None:
+    async with connect(nodes.addresses, username="admin", password="admin123") as cluster, asyncio.timeout(60):
+        monitor = cluster._monitor
+        asyncio.get_running_loop().call_soon(monitor.subscribe, monitor.topics - {Topic.LATENCY})
+        types = []
+        async for event in cluster.events():
+            types.append(event.type)
+            if event.type == "subscription":
+                break
+
+        assert any(event.is_request and Topic.LATENCY not in event.body.topics for event in monitor.log.events(0))
+        assert "subscribe" not in types
 
 
 async def test_error_includes_advice() -> None:

@@ -39,7 +39,7 @@ _MAX_BACKOFF_MS: Final = 10_000
 
 If the process is suspended during a refresh, the refresh appears very slow and would otherwise cause a long pause.
 """
-_ROUTINE_TYPES: Final = PERIODIC_TYPES | {"connection"}
+_ROUTINE_TYPES: Final = PERIODIC_TYPES | {"connection", "subscribe"}
 """Event types that can wait for the timer. A stopped node causes "connection" events at every retry."""
 _log = logging.getLogger(__name__)
 

@@ -5,6 +5,7 @@ Some gateways close a socket when its token expires. The `Connection` state mach
 
 import asyncio
 import logging
+from collections.abc import Callable
 
 import aiohttp
 
@@ -42,6 +43,7 @@ class SocketRenewal:
         gateway: Opens the replacement.
         group: Runs the background tasks.
         options: The session's name and clock.
+        on_request: Called with the socket and the `subscribe` frame that its replacement is sent.
     """
 
     def __init__(
@@ -51,12 +53,15 @@ class SocketRenewal:
         gateway: GatewayClient,
         group: asyncio.TaskGroup,
         options: SessionOptions,
+        *,
+        on_request: Callable[[LiveSocket, str], None],
     ) -> None:
         self._socket = socket
         self._connection = connection
         self._gateway = gateway
         self._group: asyncio.TaskGroup = group
         self._options = options
+        self._on_request = on_request
 
         self._task: asyncio.Task[None] | None = None
         self._merger: StreamMerger | None = None
@@ -115,7 +120,10 @@ class SocketRenewal:
             ws = await self._gateway.open_socket(self._connection.token, "")
             socket.successor = ws
             async with asyncio.timeout(RECEIVE_TIMEOUT_S) as silence:
-                await ws.send_str(subscribe_frame(self._connection.topics))
+                request = subscribe_frame(self._connection.topics)
+                if self._connection.is_current(socket.epoch):
+                    self._on_request(socket, request)
+                await ws.send_str(request)
                 await ws.send_str(PING_FRAME)
                 while isinstance(text := await socket.receive(ws, self._gateway), str):
                     merger.add_new(text, self._options.now_ns())
