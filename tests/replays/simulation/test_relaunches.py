@@ -27,8 +27,8 @@ from tests.support.examples import examples
 from tests.tiers import slow_except
 
 DAY_S: Final = 86_400
-GAP_TYPES: Final = NO_DATA_TYPES | DISCONNECTED_TYPES | {"start"}
-"""The rows that name the cause of a gap. These views have no journal, which supplies them for a relaunch."""
+GAP_TYPES: Final = NO_DATA_TYPES | DISCONNECTED_TYPES | {"start", "monitor_resumed"}
+"""The rows for the cause and the end of a gap. These views have no journal, which dates them for a relaunch."""
 SLEPT: Final = ConnectionChange(Phase.BACKOFF, Cause.SLEPT, attempt=1)
 REGRESSIONS: Final = {
     "frozen node": SleepPlan(241, 15, "fault across", watches_all=True, write_s=1_000),
@@ -62,7 +62,7 @@ def screen(state: ClusterState) -> object:
     headline = health.level, health.text, headline_duration(state, health, state.now_ns)
     members = {node: (member.role, member.reachability) for node, member in health.members.items()}
     incidents = [(row.summary, row.duration, row.state) for row in open_rows(state, state.now_ns)]
-    return state.now_ns, headline, members, dict(state.nodes), incidents
+    return state.now_ns, headline, members, dict(state.nodes), incidents, state.absence
 
 
 def listed(views: Views) -> list[object]:
