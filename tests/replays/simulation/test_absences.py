@@ -24,7 +24,7 @@ class TermRun(RelaunchRun):
 
     def _note_terms(self, _: None) -> None:
         for raft in filter(None, (server.raft for server in self.cluster.servers.values())):
-            self.terms_ns.setdefault(raft.term, wall_ns(self.queue.now))
+            self.terms_ns.setdefault(raft.storage.term, wall_ns(self.queue.now))
         self.queue.schedule(self.queue.now + 0.05, self._note_terms, None)
 
 
