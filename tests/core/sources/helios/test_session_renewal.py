@@ -11,6 +11,8 @@ from helios_desktop.core.model.observation import Kind, Phase
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.helios.session import HeliosSession
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_protocol.subscription import PING_FRAME, subscribe_frame
+from helios_protocol.topics import Topic
 from tests.core.sources.helios.messages import uptime
 from tests.core.sources.helios.small_gateway import (
     PONG,
@@ -116,3 +118,29 @@ async def test_socket_of_an_opaque_token_is_kept() -> None:
         await pass_time(watcher, session, 1_000)
         assert len(server.tokens) > 1
         assert list(server.sockets) == server.tokens[:1]
+
+
+@pytest.mark.slow
+async def test_request_on_the_new_socket_is_recorded_as_sent_without_a_token() -> None:
+    gateway = SmallGateway()
+    gateway.expires_in = 10
+    requests: asyncio.Queue[str] = asyncio.Queue()
+
+    async def hold(ws: web.WebSocketResponse, request: web.Request) -> None:
+        gateway.expires_in = 900
+        requests.put_nowait(await ws.receive_str())
+        if len(gateway.socket_tokens) == 1:
+            await hold_politely(ws, request)
+        else:
+            await ws.close()
+
+    gateway.hold = hold
+    async with served(gateway) as address, watched(address) as (watcher, session):
+        await start_renewal(watcher, session)
+        received = [await requests.get(), await requests.get()]
+        recorded = [text for text in watcher.texts(Kind.SENT) if text != PING_FRAME]
+
+    assert received == [subscribe_frame(frozenset(Topic))] * 2
+    assert recorded == [received[0], received[0], received[1]]  # advancing the clock repeats the first request
+    assert all("token-number" in header for header in gateway.socket_tokens)
+    assert "token-number" not in repr(watcher.seen)
