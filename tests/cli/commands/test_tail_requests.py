@@ -10,8 +10,10 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Kind, Observation, Phase
 from helios_protocol.subscription import subscribe_frame
 from helios_protocol.topics import Topic
+from helios_system.tasks import in_background
 from tests.support.journals import write_journal
 from tests.support.scripted_monitor import OBSERVER, START_NS, STATUS, OutputStream, monitor_of, phase
+from tests.support.waiting import until
 
 FRAME = subscribe_frame(frozenset(Topic))
 SCRIPT = [
@@ -34,10 +36,11 @@ async def test_request_needs_type(
     types: frozenset[str] | None,
     expected: list[bool],
 ) -> None:
-    options = TailOptions(as_json=True, events=EventFilter(types=types), for_s=0.3)
+    options = TailOptions(as_json=True, events=EventFilter(types=types))
 
     if is_live:
-        await tail(monitor_of(*SCRIPT), options, out=out, err=err, colour=False)
+        async with in_background(tail(monitor_of(*SCRIPT), options, out=out, err=err, colour=False), "tail"):
+            await until(lambda: "unknown type" in out.getvalue())
     else:
         write_journal(tmp_path / "a.journal", SCRIPT)
         await tail_recording(tmp_path / "a.journal", options, out=out, err=err, colour=False)

@@ -9,9 +9,14 @@ from tests.support.reducer_driver import ReducerDriver, three_node_driver
 
 
 def subscribe(driver: ReducerDriver, topics: frozenset[Topic]) -> list[str]:
-    """Subscribe at all gateways, and return the events."""
+    """Subscribe at all gateways, and return the events other than the requests themselves."""
     frame = subscribe_frame(topics)
-    return [summary(event) for name in driver.state.observers for event in driver.text(name, frame, Kind.SENT)]
+    return [
+        summary(event)
+        for name in driver.state.observers
+        for event in driver.text(name, frame, Kind.SENT)
+        if not event.is_request
+    ]
 
 
 def test_switch_is_one_event_for_all_gateways_and_no_gap() -> None:
