@@ -1,0 +1,113 @@
+"""One row says what changed during an absence, and the window folds the rows that repeat it."""
+
+from datetime import UTC
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.export.summary import build_summary
+from helios_desktop.core.text.formatting import plain_numbers
+from helios_desktop.core.timeline.grouping import group_for_window
+from helios_desktop.core.timeline.range_summary import summarize_recording
+from helios_desktop.core.timeline.row import Row
+from helios_protocol.timestamps import NS
+from tests.support.nights import CHANGES, NIGHT_S, Night, evening, eventful_night
+from tests.support.timelines import build_live_timeline, recorded_timeline, rows_of
+
+
+def listed(night: Night) -> list[Row]:
+    return rows_of(build_live_timeline(night.observations, every=20))
+
+
+def folded(rows: list[Row], *, is_filtered: bool = False) -> list[Row]:
+    groups = group_for_window(rows, UTC, has_older=False, is_filtered=is_filtered)
+    assert sorted(row.key for group in groups for row in group.rows) == sorted(row.key for row in rows)
+    return [row for group in groups if group.row.absence for row in group.rows[1:]]
+
+
+def test_line_replaces_the_plain_row_and_has_the_length_of_the_gap() -> None:
+    rows = listed(eventful_night())
+
+    (gap,) = (row for row in rows if row.gap_reason)
+    (line,) = (row for row in rows if row.absence)
+    assert line.plain_text == CHANGES
+    assert line.absence is not None
+    assert (gap.at_ns, gap.end_ns, line.at_ns) == (*line.absence.period, gap.end_ns)
+    assert gap.duration_ns == NIGHT_S * NS
+    assert "Monitoring resumed." not in [row.text for row in rows]
+
+
+@pytest.mark.parametrize(("silent_s", "length"), [(5, "20 h"), (300, "20 h 5 min")])
+def test_late_network_lengthens_the_line_and_the_gap_alike(silent_s: int, length: str) -> None:
+    night = evening()
+    night.watch(silent_s, is_silent=True)
+    night.watch(20)
+
+    rows = listed(night)
+    assert [plain_numbers(row.duration) for row in rows if row.gap_reason] == [length]
+    assert rows[-1].plain_text.startswith(f"{length} not monitored:")
+
+
+def test_calm_night_names_what_was_compared() -> None:
+    night = evening()
+    night.watch(20)
+
+    assert listed(night)[-1].plain_text == "20 h not monitored: same term and members, no restart of node1."
+
+
+def test_changes_fold_unless_the_list_is_filtered() -> None:
+    rows = listed(eventful_night())
+
+    assert {row.type for row in folded(rows)} == {"fault", "leader_change", "peer_change"}
+    assert not folded(rows, is_filtered=True)
+
+
+def test_changes_after_the_return_do_not_fold() -> None:
+    night = eventful_night()
+    told_rows = folded(listed(night))
+    night.term += 1
+    night.peers = ("node2", "node3")
+    night.watch(10)
+
+    rows = listed(night)
+    assert any(row.term == 15 for row in rows)
+    assert [row.key for row in folded(rows)] == [row.key for row in told_rows]
+
+
+@pytest.mark.parametrize(
+    ("row_type", "fields"),
+    [
+        ("fault", {"is_lasting": True}),
+        ("leader_change", {"term": 15}),
+        ("leader_change", {"term": 2}),
+        ("leader_change", {"is_unmonitored": False}),
+        ("peer_change", {"nodes": ("node2",)}),
+        ("peer_change", {"at_ns": 2_000_000_000 * NS}),
+    ],
+)
+def test_row_that_the_line_does_not_tell_stays(row_type: str, fields: dict[str, object]) -> None:
+    rows = listed(eventful_night())
+    (line,) = (row for row in rows if row.absence)
+    (row,) = (row for row in folded(rows) if row.type == row_type)
+
+    assert not folded([line, replace(row, **fields)])
+
+
+@pytest.mark.parametrize("fields", [{"cause": "data_lost"}, {"is_unmonitored": False}, {"node": "node2"}])
+def test_only_the_restart_among_faults_folds(fields: dict[str, object]) -> None:
+    rows = listed(eventful_night())
+    (line,) = (row for row in rows if row.absence)
+    (row,) = (row for row in folded(rows) if row.fault)
+    assert row.fault is not None
+
+    assert not folded([line, replace(row, fault=replace(row.fault, **fields))])
+
+
+def test_summary_of_a_recording_has_the_line(tmp_path: Path) -> None:
+    with recorded_timeline(eventful_night().observations, tmp_path / "night.helios") as timeline:
+        summary = summarize_recording(timeline)
+
+    assert summary is not None
+    (item,) = build_summary(summary, [], UTC).lists["Meanwhile"]
+    assert plain_numbers(item).endswith(CHANGES)
