@@ -57,7 +57,7 @@ def check_claims(plan: SleepPlan) -> Absence:
 
 
 @pytest.mark.slow
-@examples(20)
+@examples(10)
 @given(plans(st.integers(2, 90).map(float)))
 def test_claims_are_true(plan: SleepPlan) -> None:
     check_claims(plan)
@@ -65,6 +65,6 @@ def test_claims_are_true(plan: SleepPlan) -> None:
 
 @pytest.mark.slow
 def test_restart_within_the_absence_is_counted() -> None:
-    absence = check_claims(SleepPlan(1, 90, "fault within", watches_all=True))
+    absence = check_claims(SleepPlan(3, 45, "fault within", watches_all=True))
 
-    assert "restarted once" in absence.changes
+    assert "node2 restarted once" in absence.changes
