@@ -355,3 +355,18 @@ async def test_event_of_an_earlier_run_is_explained_from_the_journal(window: Mai
     window.panels.seek(first)
     assert window.view.navigator.selected_ns == START_S * NS
     assert "Related events" in window.panels.inspector.text.plain_text
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("minute")
+async def test_time_outside_the_plot_has_no_live_values(window: MainWindow) -> None:
+    panels = window.panels
+    assert "9 ms" in [row[1] for row in legend(panels.charts)]
+
+    click_time(window, START_S + 20)
+    await wait_for_selection(window)
+    panels.charts.range.select(START_S + 45, START_S + 60)
+
+    assert ensure_drawn(panels.charts).visible_time(window.view.navigator.selected_ns) is None
+    assert "5 ms" in [row[1] for row in legend(panels.charts)]
+    assert tiles(panels.graph_list)["sessions"].value == "20"
