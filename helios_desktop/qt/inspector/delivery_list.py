@@ -6,7 +6,7 @@ from typing import Final
 
 from helios_desktop.core.model.event import sanitize_line
 from helios_desktop.core.projection.history.event_log import EventLog
-from helios_desktop.core.text.formatting import clock_style, time_text
+from helios_desktop.core.text.formatting import clock_style, dated_time_text
 from helios_desktop.core.timeline.deliveries import (
     AlertTopic,
     DatedDelivery,
@@ -46,7 +46,7 @@ class DeliveryList:
         found = deliveries_about(topic, sorted(self._deliveries, key=lambda dated: dated.at_ns))
         style = clock_style(self._view.times)
         items = [
-            DetailLine(time_text(at_ns, style), "", sanitize_line(f"{delivery.outcome}."))
+            DetailLine(dated_time_text(at_ns, self._view.present_ns, style), "", sanitize_line(f"{delivery.outcome}."))
             for at_ns, delivery in found[:MAX_DELIVERIES]
         ]
         more_count = len(found) - len(items)

@@ -85,7 +85,7 @@ def with_silent_nodes(size: int, monitored: int, silent: int, *, is_busy: bool =
 )
 def test_plain_cluster_without_spare_node_warns(size: int, monitored: int, silent: int) -> None:
     health = with_silent_nodes(size, monitored, silent).state.health
-    assert health.detail == "node1 is leader. Writes work. Failure tolerance may be 0."
+    assert health.detail == "node1 is leader. Writes work. One more failure may stop writes."
     assert health.tolerance is None
 
 
@@ -97,6 +97,6 @@ def test_plain_cluster_that_may_have_a_spare_node_does_not_warn(size: int, monit
 
 @pytest.mark.slow
 def test_idle_plain_cluster_warns_only_with_quorum() -> None:
-    assert with_silent_nodes(3, 3, 1, is_busy=False).state.health.detail.endswith("Failure tolerance may be 0.")
+    assert with_silent_nodes(3, 3, 1, is_busy=False).state.health.detail.endswith("One more failure may stop writes.")
     assert "tolerance" not in with_silent_nodes(3, 3, 2, is_busy=False).state.health.detail
     assert "tolerance" not in with_silent_nodes(3, 2, 1, is_busy=False).state.health.detail

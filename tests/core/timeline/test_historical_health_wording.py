@@ -6,6 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
+from helios_desktop.core.journal.gaps import NOT_MONITORED
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.fault import FindingSpan
 from helios_desktop.core.model.health import Health, Reachability, Writes
@@ -262,3 +263,29 @@ def test_follower_alone_did_not_show_that_writes_worked() -> None:
     health = historical_health(driver.state, driver.now_ns, [], ClusterState()).health
 
     assert health.writes_text == "Commits were arriving."
+
+
+def test_time_between_runs_is_not_monitored() -> None:
+    past = health_from_rows(period("no_data", *AROUND, gap_reason=NOT_MONITORED))
+
+    assert (past.health.headline, past.duration, past.health.detail) == ("Not monitored", "for 10 s", "")
+    assert past.health.level is Health.UNKNOWN
+
+
+def test_sleep_is_not_monitored() -> None:
+    past = health_from_rows(period("monitor_suspended", *AROUND, rest="It slept.", event=7))
+
+    assert (past.health.headline, past.duration, past.health.detail) == ("Not monitored", "for 10 s", "It slept.")
+
+
+def test_opened_outage_leads() -> None:
+    state = cluster().state
+    loss = fault("stopped", "node2", NOW - 20, NOW + 19)
+    stop = outage(*AROUND)
+
+    of_outage = historical_health(state, NOW * NS, [loss, stop], ClusterState(), stop)
+    of_loss = historical_health(state, NOW * NS, [loss, stop], ClusterState(), loss)
+
+    assert (of_outage.health.headline, of_outage.duration, of_outage.row) == ("Writes were stopped", "for 10 s", stop)
+    assert of_outage.health.detail == f"node2 was down. {LED}"
+    assert (of_loss.health.headline, of_loss.duration) == ("node2 was down", "for 39 s")

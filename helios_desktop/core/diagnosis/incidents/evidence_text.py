@@ -1,5 +1,6 @@
 """Select and format the evidence for an incident's diagnosis."""
 
+from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.state import ClusterState
@@ -8,9 +9,9 @@ from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.model.fault import ELECTED_CLUE, KEPT_RUNNING_CLUE, LOST_CLUE, REPORTED_STOP_CLUE, Clue
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.text.formatting import Zone, time_text
 from helios_desktop.core.text.sentences import members_text
 from helios_protocol.sorting import sorted_names
+from helios_protocol.timestamps import EpochNs
 
 MAX_EVIDENCE: Final = 4
 
@@ -52,7 +53,9 @@ class _Candidate(NamedTuple):
     addition: str
 
 
-def evidence_of(incident: Incident, state: ClusterState, zone: Zone) -> tuple[EvidenceLine, ...]:
+def evidence_of(
+    incident: Incident, state: ClusterState, time_text: Callable[[EpochNs], str]
+) -> tuple[EvidenceLine, ...]:
     """Return the most relevant evidence for an incident's diagnosis, oldest first.
 
     Members with the same evidence are listed together on one line.
@@ -64,12 +67,12 @@ def evidence_of(incident: Incident, state: ClusterState, zone: Zone) -> tuple[Ev
     candidates: list[_Candidate] = []
     for first, *others in clues_by_text.values():
         at_ns = _seen_ns(first)
-        what, stop, more = f"{time_text(at_ns, zone)}: {first.text}".partition(". ")
+        what, stop, more = f"{time_text(at_ns)}: {first.text}".partition(". ")
         addition = ""
         if names := sorted_names({clue.node for clue in others} - {first.node, ""}):
             # A report may arrive long after the event, since the monitor may have reconnected late.
             is_together = all(abs(_seen_ns(clue) - at_ns) < TOGETHER_NS for clue in others)
-            when = "" if is_together else f", as seen by {time_text(max(map(_seen_ns, others)), zone)}"
+            when = "" if is_together else f", as seen by {time_text(max(map(_seen_ns, others)))}"
             addition = f"The same applies to {members_text(names)}{when}."
 
         source = _source(first.message, state)

@@ -1,6 +1,6 @@
 """Detect members being added or removed."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, groupby
 from typing import Final
 
@@ -9,11 +9,12 @@ from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.local_membership import VARIANTS, local_clues
 from helios_desktop.core.diagnosis.rules.lost_members import changes, is_unstarted
 from helios_desktop.core.diagnosis.rules.rule import Rule, Step, ToolQuery
+from helios_desktop.core.model.event import UNMONITORED
 from helios_desktop.core.model.fault import Clue
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.thresholds import CHANGE_PAUSE_NS, PLANNED_NS
-from helios_desktop.core.text.sentences import members_text
+from helios_desktop.core.text.sentences import members_text, names_text
 from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
@@ -51,7 +52,36 @@ def _find(context: RuleContext) -> Iterator[Finding]:
             report = context.evidence.valid_observers[node].report
             clues.append(Clue(kind="membership_change:snapshot", node=node, text=clue_text, message=report.measured))
 
-    yield Finding(text=text, level=level, since_ns=since_ns, lingers_ns=lingers_ns, detail=detail, clues=tuple(clues))
+    until_ns = None
+    if not waiting and all(_is_unmonitored(context, change) for change in recent):
+        since_ns = min(change.after_ns for change in recent)
+        until_ns = context.state.woke_ns
+        detail = _unordered_changes_text(recent)
+
+    yield Finding(
+        text=text,
+        level=level,
+        since_ns=since_ns,
+        until_ns=until_ns,
+        lingers_ns=lingers_ns,
+        detail=detail,
+        clues=tuple(clues),
+    )
+
+
+def _is_unmonitored(context: RuleContext, change: MemberChange) -> bool:
+    """Return whether a change was found by comparing a member list with one from before a sleep or the launch."""
+    return 0 < change.after_ns < context.state.woke_ns <= change.at_ns
+
+
+def _unordered_changes_text(member_changes: Sequence[MemberChange]) -> str:
+    """Describe changes whose order is unknown, such as `n1 was removed and n4 was added`."""
+    phrases = []
+    for kind in ("removed", "added"):
+        if names := sorted_names({change.node for change in member_changes if change.kind == kind}):
+            verb = "was" if len(names) == 1 else "were"
+            phrases.append(f"{members_text(names)} {verb} {kind}")
+    return names_text(phrases)
 
 
 def _changes_text(context: RuleContext, member_changes: Iterable[MemberChange], since_ns: int) -> str:
@@ -88,10 +118,11 @@ def _mark(context: RuleContext, change: MemberChange, number: int) -> Clue:
         number: The change's index among the changes of its kind. Identifies the marker even if the name changes.
     """
     member = context.state.members.get(change.node)
+    caveat = f" {UNMONITORED}" if _is_unmonitored(context, change) else ""
     return Clue(
         kind=f"membership_change:{change.kind}:{number}",
         at_ns=change.at_ns,
-        mark=f"{change.node} was {change.kind}",
+        mark=f"{change.node} was {change.kind}{caveat}",
         value=float(member is not None and member.is_started),
     )
 

@@ -1,0 +1,68 @@
+"""Tests for the wording of incidents that took place while the monitor was asleep or not running."""
+
+from datetime import UTC
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.diagnosis.incidents.rows import incident_row
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.fault import EndReason, Fault
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.timeline.incident_description import describe_incident
+from helios_protocol.timestamps import DAY_NS, NS
+from tests.support.incidents import incident_of
+
+RESTART_NS = DAY_NS - 3_600 * NS
+RETURN_NS = DAY_NS + 8 * 3_600 * NS
+UNSEEN = {"is_past": True, "is_begin_seen": False, "is_unmonitored": True}
+
+
+def restart(**fields: object) -> Incident:
+    return incident_of("stopped", ["node1"], RESTART_NS, RESTART_NS, ending=EndReason.RESTARTED, **UNSEEN | fields)
+
+
+def restart_and_removal() -> Incident:
+    incident = restart()
+    removal = replace(
+        incident.main,
+        cause="membership_change",
+        node="",
+        since_ns=RETURN_NS,
+        until_ns=RETURN_NS,
+        severity=Severity.NOTICE,
+        ending=EndReason.RECOVERED,
+        detail="node3 was removed",
+    )
+    return replace(incident, faults=(incident.main, removal))
+
+
+@pytest.mark.parametrize("unknown_s", [0, 30])
+def test_impact_is_unknown_despite_later_writes(unknown_s: int) -> None:
+    impact = describe_incident(restart(wrote=True, unknown_s=unknown_s), ClusterState(), UTC).impact
+
+    assert (impact.what, impact.more) == ("Unknown.", "The cluster was not being monitored.")
+
+
+def test_impact_of_a_restart_found_afterwards_is_unknown() -> None:
+    incident = restart(wrote=True, is_unmonitored=False)
+
+    assert describe_incident(incident, ClusterState(), UTC).impact.what == "Unknown."
+
+
+def test_changes_are_named_without_an_order() -> None:
+    row = incident_row(restart_and_removal(), RETURN_NS)
+
+    assert row.sentence == "node1 restarted and node3 was removed (while not monitored)."
+
+
+def test_moment_on_another_day_has_its_date() -> None:
+    incident = restart()
+    later = Fault(cause="slow_disk", node="node2", since_ns=RETURN_NS, until_ns=RETURN_NS + 9 * NS)
+    incident = replace(incident, faults=(incident.main, later))
+
+    description = describe_incident(incident, ClusterState(), UTC)
+
+    assert description.period.startswith("1 Jan, 23:00:00")
+    assert [description.time_text(mark.at_ns) for mark in description.marks] == ["23:00:00", "2 Jan 08:00:00"]
