@@ -273,7 +273,7 @@ class Tour:
             at_ns and time_text(at_ns, TimeStyle.UTC) for at_ns in (*charts.visible_ns(), charts.pinned_ns)
         )
         return [
-            " | ".join(panels.header.headline),
+            " | ".join(panels.header.headline[:4]),  # only a live cluster that was away has `changes`
             *scene_lines(panels.header.range, panels.header.pause, *self._panels),
             f"graphs from {since} to {until}, selected {selected_time}",
             f"top row {rows.verticalScrollBar().value()}",
