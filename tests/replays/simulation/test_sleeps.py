@@ -222,7 +222,7 @@ def test_restart_found_on_waking_is_one_row_without_a_claim_about_writes() -> No
     impact = impact_of(row.incident, sleeper.projection.state, UTC, 0, is_lasting=False)
 
     assert row.text.endswith(" restarted (while not monitored)")
-    assert impact[:2] == ("Unknown.", "The beginning of the incident was not observed.")
+    assert impact[:2] == ("Unknown.", "The cluster was not being monitored.")
 
 
 @pytest.mark.slow
