@@ -1,6 +1,6 @@
 """Build the row that ends a sleep or the time between two runs, and fold the rows that repeat it."""
 
-from bisect import bisect_right
+from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 
@@ -20,7 +20,8 @@ class _Comparisons:
         self.pairs = sorted(((row, row.absence) for row in rows if row.absence), key=lambda pair: pair[1].since_ns)
 
     def last_begun(self, at_ns: EpochNs) -> tuple[Row, Absence] | None:
-        place = bisect_right(self.pairs, at_ns, key=lambda pair: pair[1].since_ns)
+        """Return the last absence that began before `at_ns`. The report at its very start still belongs before it."""
+        place = bisect_left(self.pairs, at_ns, key=lambda pair: pair[1].since_ns)
         return self.pairs[place - 1] if place else None
 
 

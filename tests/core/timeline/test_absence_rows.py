@@ -63,6 +63,32 @@ def test_changes_fold_unless_the_list_is_filtered() -> None:
     assert not folded(rows, is_filtered=True)
 
 
+def test_changes_fold_under_their_own_line_after_a_brief_wake() -> None:
+    night = evening()
+    night.term = 9
+    night.peers = ("node2",)
+    night.watch(1)
+    night.sleep()
+    night.term = 12
+    night.peers = ("node2", "node3")
+    night.watch(20)
+
+    groups = group_for_window(listed(night), UTC, has_older=False, is_filtered=False)
+
+    assert [{row.plain_text for row in group.rows} for group in groups if group.row.absence] == [
+        {
+            "20 h not monitored: term 9 → 12, node3 joined.",
+            "node1 became leader, term 12 (while not monitored)",
+            "node3 was added to the cluster (while not monitored)",
+        },
+        {
+            "20 h not monitored: term 5 → 9, node3 left.",
+            "node1 became leader, term 9 (while not monitored)",
+            "node3 was removed from the cluster (while not monitored)",
+        },
+    ]
+
+
 def test_changes_after_the_return_do_not_fold() -> None:
     night = eventful_night()
     told_rows = folded(listed(night))
