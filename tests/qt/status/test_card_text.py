@@ -246,13 +246,16 @@ def test_unknown_role_is_shown_verbatim(live: FakeCluster) -> None:
     assert not card.is_past
 
 
-@pytest.mark.parametrize(("age_ns", "note"), [(5 * NS, "since 00:00:00"), (2 * DAY_NS, "for 2\xa0d")])
+@pytest.mark.parametrize(
+    ("age_ns", "note"), [(5 * NS, "since 23:00:00"), (DAY_NS // 2, "for 12\xa0h"), (2 * DAY_NS, "for 2\xa0d")]
+)
 def test_old_leadership_shows_length_instead_of_time(age_ns: int, note: str) -> None:
+    since_ns = DAY_NS - 3_600 * NS
     health = ClusterHealth(
-        members={"a": MemberHealth("a", Role.LEADER, Reachability.REACHABLE)}, leader_since_ns=DAY_NS
+        members={"a": MemberHealth("a", Role.LEADER, Reachability.REACHABLE)}, leader_since_ns=since_ns
     )
 
-    (card,) = cards_of(ClusterState(nodes={"a": NodeState("a")}), health, DAY_NS + age_ns, TimeStyle.UTC)
+    (card,) = cards_of(ClusterState(nodes={"a": NodeState("a")}), health, since_ns + age_ns, TimeStyle.UTC)
 
     assert card.note == note
 
