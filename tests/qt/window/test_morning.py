@@ -1,6 +1,7 @@
 """What changed during an absence is under the headline for ten minutes, and leads to its row."""
 
 import pytest
+from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.text.formatting import plain_numbers
@@ -82,6 +83,31 @@ async def test_changes_displace_no_trouble(window: MainWindow, warning: str, is_
     assert heading.sentence.isVisible()
     assert not heading.sentence.is_cut
     assert not heading.warning.is_cut
+
+
+async def test_stepping_to_a_folded_incident_selects_its_row(window: MainWindow) -> None:
+    await show_night(window, eventful_night())
+    timeline = window.panels.timeline
+    assert not any(line.row.fault for line in timeline.model.lines)
+
+    timeline.step_to_incident(-1)
+
+    await until(lambda: timeline.rows.current)
+    assert timeline.rows.current.plain_text == "node1 restarted (while not monitored)"
+
+
+async def test_long_name_with_markup_stays_text_and_is_cut(window: MainWindow) -> None:
+    name = "<b>x</b>&amp;" + "y" * 200
+    night = evening()
+    night.peers += (name,)
+    night.watch(20)
+
+    heading = await show_night(window, night)
+
+    assert "<b>x</b>&amp;" in heading.changes.text()
+    assert heading.changes.textFormat() is Qt.TextFormat.PlainText
+    assert heading.changes.geometry().right() < heading.width() <= 800
+    assert heading.changes.is_cut
 
 
 async def test_click_on_the_row_unfolds_and_opens_it(window: MainWindow) -> None:
