@@ -91,6 +91,8 @@ def _is_told(row: Row, comparison: Row, absence: Absence) -> bool:
 
     before, after = absence.before, absence.after
     if row.kind is RowKind.ELECTIONS:
+        if row.is_election and not (before.leader and after.leader in row.nodes):
+            return False  # only this row names the winner
         return bool(before.term and row.term and after.term and before.term < row.term <= after.term)
     if row.kind is RowKind.MEMBERSHIP:
         moved_members = set(before.members) ^ set(after.members) if before.members and after.members else set()

@@ -8,11 +8,13 @@ from msgspec.structs import replace
 
 from helios_desktop.core.export.summary import build_summary
 from helios_desktop.core.text.formatting import plain_numbers
+from helios_desktop.core.timeline.absence_rows import with_resumptions
 from helios_desktop.core.timeline.grouping import group_for_window
 from helios_desktop.core.timeline.range_summary import summarize_recording
-from helios_desktop.core.timeline.row import Row
+from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.timestamps import NS
 from tests.support.nights import CHANGES, NIGHT_S, Night, evening, eventful_night
+from tests.support.reducer_driver import ReducerDriver
 from tests.support.timelines import build_live_timeline, recorded_timeline, rows_of
 
 
@@ -89,6 +91,23 @@ def test_changes_fold_under_their_own_line_after_a_brief_wake() -> None:
     ]
 
 
+def test_leader_that_the_line_does_not_name_stays() -> None:
+    driver = ReducerDriver("node1")
+    driver.status("node1", "Candidate", 5, leader=None)
+    driver.wait(2)
+    driver.now_ns += NIGHT_S * NS
+    driver.tick()
+    driver.live("node1")
+    driver.status("node1", "Leader", 9, leader="node1")
+    driver.wait(3)
+
+    rows = rows_of(build_live_timeline(driver.observations, every=20))
+
+    assert [row.plain_text for row in rows if row.absence] == ["20 h not monitored: term 5 → 9."]
+    assert [row.is_unmonitored for row in rows if row.is_election] == [True]
+    assert not folded(rows)
+
+
 def test_changes_after_the_return_do_not_fold() -> None:
     night = eventful_night()
     told_rows = folded(listed(night))
@@ -107,6 +126,7 @@ def test_changes_after_the_return_do_not_fold() -> None:
         ("fault", {"is_lasting": True}),
         ("leader_change", {"term": 15}),
         ("leader_change", {"term": 2}),
+        ("leader_change", {"nodes": ("node2",)}),
         ("leader_change", {"is_unmonitored": False}),
         ("peer_change", {"nodes": ("node2",)}),
         ("peer_change", {"at_ns": 2_000_000_000 * NS}),
@@ -128,6 +148,26 @@ def test_only_the_restart_among_faults_folds(fields: dict[str, object]) -> None:
     assert row.fault is not None
 
     assert not folded([line, replace(row, fault=replace(row.fault, **fields))])
+
+
+@pytest.mark.parametrize(("node", "is_folded"), [("node1", True), ("node2", False)])
+def test_restart_without_a_fault_folds_if_the_line_names_it(node: str, is_folded: bool) -> None:
+    (line,) = (row for row in listed(eventful_night()) if row.absence)
+    restart = Row(
+        key="restart", at_ns=line.at_ns, kind=RowKind.FAULTS, type="node_restarted", nodes=(node,), is_unmonitored=True
+    )
+
+    assert (restart in folded([line, restart])) is is_folded
+
+
+def test_gap_takes_the_period_of_its_line() -> None:
+    rows = listed(eventful_night())
+    (gap,) = (row for row in rows if row.gap_reason)
+    (line,) = (row for row in rows if row.absence)
+
+    aligned, _line = with_resumptions([replace(gap, at_ns=gap.at_ns - 4 * NS)], [line])
+
+    assert aligned == gap
 
 
 def test_summary_of_a_recording_has_the_line(tmp_path: Path) -> None:
