@@ -106,6 +106,19 @@ def test_calm_absence_names_what_was_compared(away_s: int) -> None:
     assert cluster.summary == "Same term and members, no restart of node1, avg latency 2.9 ms → 2.9 ms."
 
 
+def test_old_session_count_is_not_compared() -> None:
+    cluster = Cluster()
+    for _ in range(40):
+        cluster.status("node1")
+        cluster.driver.wait(2)
+
+    cluster.relaunch()
+    cluster.restart("node1", times=2)
+    cluster.run()
+
+    assert cluster.summary == "Meanwhile: node1 restarted at least once."
+
+
 def test_topics_that_are_off_are_not_awaited() -> None:
     cluster = Cluster()
 
