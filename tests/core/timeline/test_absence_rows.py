@@ -154,7 +154,13 @@ def test_only_the_restart_among_faults_folds(fields: dict[str, object]) -> None:
 def test_restart_without_a_fault_folds_if_the_line_names_it(node: str, is_folded: bool) -> None:
     (line,) = (row for row in listed(eventful_night()) if row.absence)
     restart = Row(
-        key="restart", at_ns=line.at_ns, kind=RowKind.FAULTS, type="node_restarted", nodes=(node,), is_unmonitored=True
+        key="restart",
+        at_ns=line.at_ns,
+        kind=RowKind.FAULTS,
+        subject="restarted",
+        type="node_restarted",
+        nodes=(node,),
+        is_unmonitored=True,
     )
 
     assert (restart in folded([line, restart])) is is_folded
