@@ -11,10 +11,11 @@ from helios_gateway.admission import http_protocol
 from helios_gateway.admission.access import AccessPolicy
 from helios_protocol.endpoints import CLUSTERS_PATH
 
+_SCRIPTS: Final = ("page", "session", "feed", "cluster", "dom")
 PAGE_FILES: Final = {
     "/": ("page/index.html", "text/html"),
     "/page/page.css": ("page/page.css", "text/css"),
-    "/page/page.js": ("page/page.js", "text/javascript"),
+    **{f"/page/{name}.js": (f"page/{name}.js", "text/javascript") for name in _SCRIPTS},
     "/page/icon.svg": ("page/icon.svg", "image/svg+xml"),
 }
 _HEADERS: Final = {
