@@ -1,6 +1,6 @@
 // The view of one cluster: its health, members and incidents.
 
-import { $, element } from "./dom.js";
+import { $, element, keyed, setText, update } from "./dom.js";
 
 const PATHS = {
   leader: "M8 1l2.2 4.6 5 .7-3.6 3.5.9 5L8 12.4 3.5 14.8l.9-5L.8 6.3l5-.7z",
@@ -9,16 +9,18 @@ const PATHS = {
   lost: "M3 4.4L4.4 3 8 6.6 11.6 3 13 4.4 9.4 8l3.6 3.6-1.4 1.4L8 9.4 4.4 13 3 11.6 6.6 8z",
 };
 const LOST = ["unreachable", "partitioned"];
-const TIME = { day: "numeric", month: "short", hour: "2-digit", minute: "2-digit", second: "2-digit", hour12: false };
+// A past incident's history starts collapsed if it is longer than this.
+const FEW_EVENTS = 6;
+// Times are in UTC, like those in the advice and its commands.
+const CLOCK = { hour: "2-digit", minute: "2-digit", second: "2-digit", timeZone: "UTC", timeZoneName: "short" };
+const TIME = new Intl.DateTimeFormat("en-GB", CLOCK);
+const DAY_AND_TIME = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short", ...CLOCK });
 
 let overview = null;
-// Whether the advice is expanded, for each incident that the user has clicked on.
-const expanded = new Map();
 
 // Remove the previous cluster's data, so that it does not appear under another name or after a logout.
 export function clear() {
   overview = null;
-  expanded.clear();
   document.title = "Helios";
   $("cluster").className = "";
   for (const id of ["environment", "headline", "since", "detail", "problems", "members", "incidents"]) $(id).replaceChildren();
@@ -27,10 +29,9 @@ export function clear() {
 }
 
 export function showLive(data) {
-  $("connection").textContent = "Live";
-  // Re-rendering unchanged content would clear the user's text selection.
-  if (withoutDurations(data) === withoutDurations(overview)) showDurations(data);
-  else show(data);
+  setText($("connection"), "Live");
+  // The gateway omits the histories if they have not changed.
+  show({ histories: overview?.histories ?? [], ...data });
 }
 
 export function showLost(cluster, dataAt) {
@@ -41,12 +42,13 @@ export function showLost(cluster, dataAt) {
     health: "unknown",
     writes: "unknown",
     headline: "Unknown",
-    detail: `No data from the server since ${new Date(dataAt).toLocaleString([], TIME)}. `
+    detail: `No data from the server since ${DAY_AND_TIME.format(dataAt)}. `
       + "Check that it is running and reachable.",
     age: "",
     members: (overview?.members ?? []).map(({ id }) => ({ id, role: "unknown", term: null })),
     incidents: overview?.incidents ?? [],
     advice: overview?.advice ?? [],
+    histories: overview?.histories ?? [],
   });
   $("no-incidents").hidden = true;
 }
@@ -63,7 +65,7 @@ function symbol(name) {
 
 function member({ id, role, reachability, label: problem, term, lag }) {
   const isLost = LOST.includes(reachability);
-  const item = element("li", "", isLost ? "lost" : role);
+  const item = keyed(id, element("li", "", isLost ? "lost" : role));
   const label = element("div", "");
   const state = isLost ? reachability : role;
   label.append(element("strong", id), " ", element("span", state[0].toUpperCase() + state.slice(1)));
@@ -74,51 +76,58 @@ function member({ id, role, reachability, label: problem, term, lag }) {
 }
 
 function step({ what, why, command, link }) {
-  const item = element("div", "", "step");
+  const item = keyed(what, element("div", "", "step"));
   item.append(element("span", what), " ", element("span", why, "why"));
   if (command) item.append(element("code", command));
   if (link) item.append(" ", Object.assign(element("a", "etcd's instructions"), { href: link, rel: "noreferrer" }));
   return item;
 }
 
-function incident({ id: key, since, is_open: isOpen, text }, steps = []) {
-  const item = element("li", "", isOpen ? "open" : "");
-  const time = element("time", new Date(since).toLocaleString([], TIME));
-  time.dateTime = since;
-  item.append(time, element("p", text), element("span", "", "lasted"));
-  if (steps.length) {
-    const advice = element("details", "");
-    const summary = element("summary", "What to do");
-    advice.open = expanded.get(key) ?? isOpen;
-    summary.addEventListener("click", () => expanded.set(key, !advice.open));
-    advice.append(summary, ...steps.map(step));
-    item.append(advice);
+function time(at, format) {
+  return Object.assign(element("time", format.format(new Date(at))), { dateTime: at });
+}
+
+function section(title, isOpen, children) {
+  const details = keyed(title, element("details", ""));
+  details.open = isOpen;
+  details.append(element("summary", title), ...children);
+  return details;
+}
+
+function historyLines({ events, omitted }, incidentSince) {
+  const isOneDay = events.every(({ since }) => since.slice(0, 10) === incidentSince.slice(0, 10));
+  const lines = events.map(({ id, since, text, lasted }) => {
+    const line = keyed(id, element("div", "", "event"));
+    const description = element("div", "");
+    description.append(element("span", text), " ", element("span", lasted, "why"));
+    line.append(time(since, isOneDay ? TIME : DAY_AND_TIME), " ", description);
+    return line;
+  });
+  if (!omitted) return lines;
+  const count = omitted === 1 ? "1 older event is" : `${omitted} older events are`;
+  return [element("div", `${count} not shown. The timeline in Helios Desktop lists all events.`, "why"), ...lines];
+}
+
+function incident({ id, since, is_open: isOpen, heading, lasted }, steps = [], history = null) {
+  const item = keyed(id, element("li", "", isOpen ? "open" : ""));
+  item.append(time(since, DAY_AND_TIME), element("p", heading), element("span", lasted, "lasted"));
+  if (history) {
+    item.append(section("What happened", isOpen || history.events.length <= FEW_EVENTS, historyLines(history, since)));
   }
+  if (steps.length) item.append(section("What to do", isOpen, steps.map(step)));
   return item;
 }
 
 function show(data) {
   overview = data;
-  const { cluster, environment, health, headline, members, incidents, advice } = overview;
+  const { cluster, environment, health, headline, detail, problems = "", age } = overview;
+  const { members, incidents, advice, histories } = overview;
   document.title = `${headline} – ${cluster}`;
   $("cluster").className = health;
-  $("environment").textContent = environment;
-  $("headline").textContent = headline;
-  $("members").replaceChildren(...members.map(member));
-  $("incidents").replaceChildren(...incidents.map((one, at) => incident(one, advice[at])));
+
+  const since = age && health === "healthy" ? `for ${age}` : age;
+  for (const [id, text] of Object.entries({ environment, headline, since, detail, problems })) setText($(id), text);
+  update($("members"), members.map(member));
+  update($("incidents"), incidents.map((one, at) => incident(one, advice[at], histories[at])));
   $("no-incidents").hidden = incidents.length > 0 || overview.is_reading;
-  showDurations(data);
-}
-
-function showDurations(data) {
-  overview = data;
-  const { health, detail, problems = "", age, incidents } = overview;
-  if ($("detail").textContent !== detail) $("detail").textContent = detail;
-  if ($("problems").textContent !== problems) $("problems").textContent = problems;
-  $("since").textContent = age && health === "healthy" ? `for ${age}` : age;
-  $("incidents").querySelectorAll(".lasted").forEach((span, at) => (span.textContent = incidents[at].lasted));
-}
-
-function withoutDurations(data) {
-  return JSON.stringify(data, (key, value) => (["age", "lasted", "detail", "problems"].includes(key) ? undefined : value));
 }
