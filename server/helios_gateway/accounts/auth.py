@@ -217,16 +217,12 @@ class AuthService:
         Returns:
             The new tokens, or None if the refresh token is unknown or expired, or the session was revoked.
         """
-        sid, _, rest = refresh_token.partition(".")
-        count, _, _ = rest.partition(".")
-        session = self._sessions.get(sid)
-        if session is None or not (count.isascii() and count.isdigit() and len(count) < 10):
-            return None
-        token_bytes = refresh_token.encode("utf-8", "surrogatepass")
-        if not hmac.compare_digest(token_bytes, self._refresh_token(sid, int(count)).encode()):
+        sid = self.refresh_token_sid(refresh_token)
+        if sid is None:
             return None
 
-        if int(count) != session.refresh_count:
+        session = self._sessions[sid]
+        if not hmac.compare_digest(refresh_token, self._refresh_token(sid, session.refresh_count)):
             # The token was stolen, and we cannot tell the attacker from the legitimate client (RFC 9700 §4.14.2).
             self._metrics.logins["reused"] += 1
             _log.warning(
@@ -242,6 +238,18 @@ class AuthService:
 
         session.refresh_count += 1
         return self._issue(sid, self._sessions.pop(sid))
+
+    def refresh_token_sid(self, refresh_token: str) -> str | None:
+        """Return the ID of the session that issued a refresh token, even if the token is used or expired.
+
+        Returns None if the token is not authentic, or the session no longer exists.
+        """
+        sid, _, rest = refresh_token.partition(".")
+        count, _, _ = rest.partition(".")
+        if sid not in self._sessions or not (count.isascii() and count.isdigit() and len(count) < 10):
+            return None
+        token_bytes = refresh_token.encode("utf-8", "surrogatepass")
+        return sid if hmac.compare_digest(token_bytes, self._refresh_token(sid, int(count)).encode()) else None
 
     def check(self, token: str) -> TokenClaims | None:
         """Return the claims of an access token, or None if it is invalid, expired or revoked."""

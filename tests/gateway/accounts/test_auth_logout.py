@@ -51,6 +51,17 @@ async def test_logout_closes_its_sockets_immediately(path: str) -> None:
         assert await served.ask("POST", "/api/auth/refresh", json=body) == (401, "Invalid token\n")
 
 
+async def test_logout_accepts_a_refresh_token(served: RunningGateway) -> None:
+    path = "/api/auth/logout"
+    forged = {"Authorization": f"Bearer {served.refresh_token[:-1]}x"}
+    genuine = {"Authorization": f"Bearer {served.refresh_token}"}
+
+    assert await served.ask("POST", path, headers=forged) == (401, "Invalid token\n")
+    assert (await served.ask("GET", "/admin/cluster/status", headers=genuine))[0] == 401
+    assert await served.ask("POST", path, headers=genuine) == (200, '{"ok":true}\n')
+    assert (await served.ask("GET", "/admin/cluster/status", headers=served.headers))[0] == 401
+
+
 async def test_logout_errors_match_go_gateway(served: RunningGateway) -> None:
     path = "/api/auth/logout"
     assert await served.ask("GET", path, headers=served.headers) == (405, "Method not allowed\n")
