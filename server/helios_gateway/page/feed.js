@@ -7,9 +7,11 @@ let socket = null;
 let advice = [];
 let failures = 0;
 let retry = 0;
+// Whether a connection has ended since the last overview.
+let hasClosed = false;
 // Incremented on each disconnect, so that late responses for an abandoned connection are ignored.
 let epoch = 0;
-// Times of the last overview and the last socket activity. `Date` keeps advancing while the system is suspended.
+// Times of the last overview and the start of the current silence. `Date` keeps advancing while the system is suspended.
 let dataAt = 0;
 let aliveAt = 0;
 
@@ -17,7 +19,9 @@ let aliveAt = 0;
 export function follow(path, { onData, onLost }) {
   feed = { path, onData, onLost };
   advice = [];
-  dataAt = Date.now();
+  failures = 0;
+  hasClosed = false;
+  dataAt = aliveAt = Date.now();
   connect();
 }
 
@@ -35,7 +39,6 @@ function connect() {
   url.protocol = url.protocol.replace("http", "ws");
   // Send the token as a subprotocol: browsers cannot set WebSocket headers, and the URL may be logged.
   socket = new WebSocket(url, ["helios-overview", `bearer.${token}`]);
-  aliveAt = Date.now();
   socket.onmessage = (event) => {
     // Messages delivered after the tab was suspended may be stale.
     checkSilence();
@@ -45,10 +48,19 @@ function connect() {
     // The gateway omits the advice if it has not changed.
     advice = data.advice ?? advice;
     failures = 0;
+    hasClosed = false;
     dataAt = aliveAt = Date.now();
     feed.onData({ ...data, advice });
   };
-  socket.onclose = (event) => event.target === socket && onLost();
+  socket.onclose = (event) => event.target === socket && onClosed();
+}
+
+// An expired token closes the socket or prevents it from opening, so one immediate attempt precedes reporting a loss.
+// The closed socket stays current during that attempt, which keeps `checkSilence` active.
+function onClosed() {
+  if (hasClosed) return onLost();
+  hasClosed = true;
+  reconnect();
 }
 
 // Detect a silent connection. The socket does not close if the gateway freezes or the network route is lost.
@@ -59,6 +71,7 @@ function checkSilence() {
 
 function onLost() {
   disconnect();
+  hasClosed = true;
   feed.onLost(dataAt);
   retry = setTimeout(reconnect, Math.min(30_000, 1000 * 2 ** failures) * (0.5 + Math.random() / 2));
   failures += 1;
@@ -68,7 +81,10 @@ async function reconnect() {
   const startEpoch = epoch;
   // A rejected WebSocket gives no reason, so check the token over REST.
   const next = await get("api/clusters").then(() => connect, () => onLost);
-  if (startEpoch === epoch) next();
+  if (startEpoch !== epoch) return;
+  // Once the loss has been reported, each attempt gets the full timeout.
+  if (!socket) aliveAt = Date.now();
+  next();
 }
 
 setInterval(checkSilence, 1000);
