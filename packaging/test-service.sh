@@ -35,7 +35,7 @@ helios-desktop check https://recorder.example:8443 --user ada --cacert recorder.
 helios-desktop fetch https://recorder.example:8443 --user ada --cacert recorder.crt --since 1h --out night.helios
 helios-desktop tail night.helios | grep leader
 get() { curl --fail --silent --show-error --cacert recorder.crt "https://recorder.example:8443$1"; }
-for file in / /page/page.css /page/page.js /page/icon.svg; do get "$file" >/dev/null; done
+for file in / /page/page.css /page/{page,list}.js /page/icon.svg; do get "$file" >/dev/null; done
 ls /usr/share/helios-desktop/helios-{rules.yml,dashboard.json}
 systemctl stop helios-gateway
 [ "$(systemctl show --property Result --value helios-gateway)" = success ]

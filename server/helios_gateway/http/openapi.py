@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from http import HTTPStatus
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 import msgspec
 from msgspec import Struct
@@ -141,10 +141,14 @@ class FaultErrorResponse(Struct, frozen=True):
 
 
 class NamedCluster(Struct, frozen=True):
-    """A served cluster. `path` is its URL prefix for the paths in this document."""
+    """A served cluster. `path` is its URL prefix for the paths in this document.
+
+    `health` is "unknown" if the gateway has no current data, or does not assess the cluster's health.
+    """
 
     name: str
     path: str
+    health: Literal["healthy", "degraded", "critical", "unknown"]
 
 
 class ClusterNames(Struct, frozen=True):
@@ -265,7 +269,7 @@ OPERATIONS: Final = (
         },
         status=101,
     ),
-    Operation((CLUSTERS_PATH,), "get", "List the clusters and their path prefixes", ClusterNames, errors=_TOKEN_ERRORS),
+    Operation((CLUSTERS_PATH,), "get", "List the clusters, with paths and health", ClusterNames, errors=_TOKEN_ERRORS),
     Operation(
         (RECORDING_PATH,),
         "get",

@@ -9,9 +9,10 @@ from aiohttp.typedefs import Handler
 
 from helios_gateway.admission import http_protocol
 from helios_gateway.admission.access import AccessPolicy
+from helios_gateway.backend import ClusterBackend
 from helios_protocol.endpoints import CLUSTERS_PATH
 
-_SCRIPTS: Final = ("page", "session", "feed", "cluster", "dom")
+_SCRIPTS: Final = ("page", "session", "feed", "list", "cluster", "dom")
 PAGE_FILES: Final = {
     "/": ("page/index.html", "text/html"),
     "/page/page.css": ("page/page.css", "text/css"),
@@ -37,14 +38,23 @@ def add_page_routes(router: web.UrlDispatcher) -> None:
         router.add_get(path, _file_handler(resources.joinpath(name).read_bytes(), content_type))
 
 
-def add_cluster_list(router: web.UrlDispatcher, access: AccessPolicy, paths: Mapping[str, str], prefix: str) -> None:
-    """Add the route under `prefix` that lists `paths`, the clusters' URL prefixes. It requires monitoring access."""
-    clusters = [{"name": name or "Demo", "path": path} for name, path in paths.items()]
+def add_cluster_list(
+    router: web.UrlDispatcher,
+    access: AccessPolicy,
+    clusters: Mapping[str, ClusterBackend],
+    paths: Mapping[str, str],
+    prefix: str,
+) -> None:
+    """Add the route under `prefix` that lists the clusters' health and URL prefixes. It requires monitoring access."""
 
     async def list_clusters(request: web.Request) -> web.StreamResponse:
         access.authorize(request, access.can_monitor)
         http_protocol.require_method(request, "GET")
-        return http_protocol.json({"clusters": clusters})
+        entries = [
+            {"name": name or "Demo", "path": paths[name], "health": cluster.extensions.health()}
+            for name, cluster in clusters.items()
+        ]
+        return http_protocol.json({"clusters": entries})
 
     router.add_route("*", prefix + CLUSTERS_PATH, list_clusters)
 

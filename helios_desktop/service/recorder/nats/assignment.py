@@ -11,6 +11,8 @@ from typing import Final, NamedTuple
 
 from msgspec import Struct
 
+from helios_desktop.core.model.health import Health
+
 WATCHERS: Final = 2
 
 
@@ -35,6 +37,7 @@ class Presence(Struct, frozen=True):
         alerting: The clusters for which the recorder holds the lease and has open alerts.
         unstored: The clusters with recent history that the recorder has yet to upload.
         is_ready: Whether the recorder's own readiness checks pass. Versions up to 0.13.0 do not publish it.
+        health: The health level of each cluster in `watched`. Versions up to 0.13.0 do not publish it.
     """
 
     configuration: str
@@ -42,6 +45,7 @@ class Presence(Struct, frozen=True):
     alerting: frozenset[str] = frozenset()
     unstored: frozenset[str] = frozenset()
     is_ready: bool = True
+    health: dict[str, Health] = {}
 
     def changed_clusters(self, old: "Presence") -> set[str]:
         """Return the clusters whose assignment or lease may have changed since `old`."""
