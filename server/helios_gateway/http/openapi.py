@@ -241,7 +241,7 @@ OPERATIONS: Final = (
     Operation(
         LOGOUT_PATHS,
         "post",
-        "Log out: revoke the tokens of this login, and close its sockets within a second",
+        "Log out with the access or refresh token: revoke this login, and close its sockets within a second",
         OkResponse,
         errors={401: _TOKEN_ERRORS[401]},
     ),
