@@ -20,6 +20,7 @@ from helios_desktop.service.recorder.nats.shared_overview import describe_shared
 from helios_desktop.service.recorder.nats.storage import SharingError, pack
 from helios_desktop.service.recorder.readiness import Check
 from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
+from tests.support.reducer_driver import ReducerDriver
 
 pytestmark = pytest.mark.slow
 
@@ -49,6 +50,19 @@ def test_page_matches_monitoring_recorder(snapshots: list[tuple[ClusterState, Ov
         assert page == overview.describe(state, state.now_ns)
         commands += [step["command"] for steps in page["advice"] for step in steps]
     assert any(commands)
+
+
+def test_history_of_a_crash_loop_matches_monitoring_recorder() -> None:
+    driver = ReducerDriver()
+    for observation in read_run(RECORDINGS / f"crashes-in-turn{SUFFIX}").product:
+        driver.see(observation)
+    state = replace(driver.state, open_incidents=())
+    overview = Overview("orders", "", incident_rows(driver.events))
+
+    page = describe_shared(pack_overview(state, state.now_ns, overview, []), CONFIG, "b", slowdown=1)
+
+    assert any(page["histories"])
+    assert page["histories"] == overview.describe(state, state.now_ns)["histories"]
 
 
 def test_prerendered_advice_is_never_shown(snapshots: list[tuple[ClusterState, Overview]]) -> None:
