@@ -30,8 +30,7 @@ export function clear() {
 
 export function showLive(data) {
   setText($("connection"), "Live");
-  // The gateway omits the histories if they have not changed.
-  show({ histories: overview?.histories ?? [], ...data });
+  show(data);
 }
 
 export function showLost(cluster, dataAt) {

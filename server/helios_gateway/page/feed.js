@@ -5,6 +5,7 @@ import { TIMEOUT_MS, get, token } from "./session.js";
 let feed = null;
 let socket = null;
 let advice = [];
+let histories = [];
 let failures = 0;
 let retry = 0;
 // Whether a connection has ended since the last overview.
@@ -19,6 +20,7 @@ let aliveAt = 0;
 export function follow(path, { onData, onLost }) {
   feed = { path, onData, onLost };
   advice = [];
+  histories = [];
   failures = 0;
   hasClosed = false;
   dataAt = aliveAt = Date.now();
@@ -45,12 +47,13 @@ function connect() {
     if (event.target !== socket) return;
     const { type, data } = JSON.parse(event.data);
     if (type !== "overview" || !data) return;
-    // The gateway omits the advice if it has not changed.
+    // The gateway omits the advice and the histories if they have not changed.
     advice = data.advice ?? advice;
+    histories = data.histories ?? histories;
     failures = 0;
     hasClosed = false;
     dataAt = aliveAt = Date.now();
-    feed.onData({ ...data, advice });
+    feed.onData({ ...data, advice, histories });
   };
   socket.onclose = (event) => event.target === socket && onClosed();
 }
