@@ -27,6 +27,11 @@ def info_of(shell: Shell, path: Path) -> dict[str, Any]:
     return record
 
 
+def tailed_count(record):
+    """Return how many of a recording's events `tail --periodic` prints: all but the app's own requests."""
+    return record["events"] - record["by_type"]["subscribe"]
+
+
 def test_sigterm_stops_recording_cleanly(shell: Shell, tmp_path: Path) -> None:
     path = tmp_path / "a.helios"
     with shell.start("record", "--demo", "--out", str(path)) as process:
@@ -74,7 +79,7 @@ def test_recording_is_readable_after_a_kill(shell: Shell, tmp_path: Path) -> Non
     assert not record["ended_well"]
     assert record["observations"] == observations
     lines = shell.run("tail", str(path), "--json", "--periodic").stdout.splitlines()
-    assert len(lines) == record["events"] > 0
+    assert len(lines) == tailed_count(record) > 0
     complete_path = tmp_path / "b.helios"
     assert shell.run("trim", str(path), "--last", "1d", "--out", str(complete_path)).returncode == 0
     assert info_of(shell, complete_path)["events"] == record["events"]
@@ -95,7 +100,7 @@ def test_full_disk_is_reported_and_the_recording_is_readable(shell: Shell, tmp_p
     assert "not recording: " in result.stderr
     assert "could not be saved" in result.stderr.splitlines()[-1]
     record = info_of(shell, path)
-    assert record["events"] == len(shell.run("tail", str(path), "--periodic").stdout.splitlines()) > 0
+    assert tailed_count(record) == len(shell.run("tail", str(path), "--periodic").stdout.splitlines()) > 0
 
 
 def test_new_files_are_private_with_any_umask(shell: Shell, tmp_path: Path) -> None:
