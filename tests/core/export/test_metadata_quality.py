@@ -56,8 +56,8 @@ def test_counts_are_listed_and_summed_over_runs() -> None:
     state = ClusterState(observers={"a": observer}, gaps=tuple(Gap(name, "lost", NS) for name in "abb"))
     (line,) = quality_lines(state)
     assert " ".join(line.split()) == (
-        "a: 90 messages, 8 dropped, 2 malformed, 3 of unknown type, 4 partially parsed, 5 out of order, 1 gap, "
-        "7 changes inferred, clock skew +250 ms"
+        "a: 90 messages, 8 dropped, 2 malformed, 3 of unknown type, 4 partially parsed, 5 out of order, "
+        "1 interruption, 7 changes inferred, clock skew +250 ms"
     )
     totals = merged_quality([state, state, ClusterState(observers={"a": ObserverState("a")})])["gateways"]["a"]
     expected = {"messages": 180, "lost": 16, "lost_estimated": None, "protocol": None, "clock_offset_ms": 250}
