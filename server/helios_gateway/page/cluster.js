@@ -21,7 +21,6 @@ let overview = null;
 // Remove the previous cluster's data, so that it does not appear under another name or after a logout.
 export function clear() {
   overview = null;
-  document.title = "Helios";
   $("cluster").className = "";
   for (const id of ["environment", "headline", "since", "detail", "problems", "members", "incidents"]) $(id).replaceChildren();
   $("no-incidents").hidden = true;
@@ -33,13 +32,11 @@ export function showLive(data) {
   show(data);
 }
 
-export function showLost(cluster, dataAt) {
+export function showLost(dataAt) {
   $("connection").textContent = "Reconnecting…";
   show({
-    cluster,
     environment: overview?.environment ?? "",
     health: "unknown",
-    writes: "unknown",
     headline: "Unknown",
     detail: `No data from the server since ${DAY_AND_TIME.format(dataAt)}. `
       + "Check that it is running and reachable.",
@@ -119,9 +116,8 @@ function incident({ id, since, is_open: isOpen, heading, lasted }, steps = [], h
 
 function show(data) {
   overview = data;
-  const { cluster, environment, health, headline, detail, problems = "", age } = overview;
+  const { environment, health, headline, detail, problems = "", age } = overview;
   const { members, incidents, advice, histories } = overview;
-  document.title = `${headline} – ${cluster}`;
   $("cluster").className = health;
 
   const since = age && health === "healthy" ? `for ${age}` : age;
