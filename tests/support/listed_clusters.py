@@ -22,4 +22,5 @@ class ListedCluster(SimulatedCluster):
     def _describe(self) -> dict[str, Any]:
         now_ns = time.time_ns()
         overview = self._page_data.describe(ClusterState(now_ns=now_ns), now_ns)
-        return overview | {"health": self.level, "headline": self.level.capitalize(), "detail": ""}
+        members = [{"id": "node1", "role": "leader", "reachability": "reachable", "label": "", "term": 1, "lag": None}]
+        return overview | {"health": self.level, "headline": self.level.capitalize(), "detail": "", "members": members}
