@@ -15,6 +15,11 @@ from helios_packaging.documents import DESKTOP, commands
 Option = tuple[str, str]
 """An option's names and its description."""
 
+_GROUPS: Final = {
+    "login": ("`--user`", "`--password-file`", "`--token-file`", "`--allow-plain-text`"),
+    "TLS": ("`--ca-file`", "`--cert`", "`--key`", "`--tls-server-name`", "`--insecure-skip-tls-verify`"),
+    "demo": ("`--demo`", "`--nodes`", "`--seed`", "`--speed`", "`--random-faults`"),
+}
 HEAD: Final = f"""\
 # Commands
 
@@ -22,10 +27,7 @@ This page has the same content as each command's `--help` and man page.
 
 {SOURCE_HELP}
 
-{RECORDING_HELP} The exceptions are `check`, `fetch`, `record` and `status`, which need a live connection.
-
-| Command | Description |
-|---|---|"""
+{RECORDING_HELP} The exceptions are `check`, `fetch`, `record` and `status`, which need a live connection."""
 
 
 def commands_page() -> str:
@@ -35,8 +37,9 @@ def commands_page() -> str:
 
     shared = _shared_options()
     sections = (_section(context, shared) for context in commands())
-    shared_section = f"\n## Shared options\n\n{_table(_shared_rows(shared))}"
-    return "\n".join([HEAD, *map(_row, commands()), exit_codes, *codes, shared_section, *sections, ""])
+    groups = "\n".join(f"The *{group} options* are {', '.join(names)}." for group, names in _GROUPS.items())
+    shared_section = f"\n## Shared options\n\n{groups}\n\n{_table(_shared_rows(shared))}"
+    return "\n".join([HEAD, exit_codes, *codes, shared_section, *sections, ""])
 
 
 def _shared_options() -> dict[Option, list[str]]:
@@ -57,12 +60,6 @@ def _shared_rows(shared: Mapping[Option, Sequence[str]]) -> Iterator[Option]:
         listed.add(names)
 
 
-def _row(context: click.Context) -> str:
-    name = context.command_path
-    summary = cleandoc(context.command.help or "").partition("\n\n")[0]
-    return f"| [`{name}`](#{name.replace(' ', '-')}) | {' '.join(summary.split())} |"
-
-
 def _section(context: click.Context, shared: Collection[Option]) -> str:
     command = context.command
     usage = " ".join((context.command_path, *command.collect_usage_pieces(context)))
@@ -73,9 +70,21 @@ def _section(context: click.Context, shared: Collection[Option]) -> str:
     options = _options(context)
     if own := [option for option in options if option not in shared]:
         blocks.append(_table(own))
-    if names := [f"`{option[0].split()[0].rstrip(',')}`" for option in options if option in shared]:
-        blocks.append(f"[Shared options](#shared-options): {', '.join(names)}.")
+    if names := [_name(option) for option in options if option in shared]:
+        blocks.append(f"[Shared options](#shared-options): {', '.join(_grouped(names))}.")
     return "\n\n".join(blocks)
+
+
+def _name(option: Option) -> str:
+    return f"`{option[0].split()[0].rstrip(',')}`"
+
+
+def _grouped(names: list[str]) -> list[str]:
+    """Replace each complete group of options with the group's name."""
+    for group, members in _GROUPS.items():
+        if set(members) <= set(names):
+            names = [name for name in names if name not in members] + [f"the {group} options"]
+    return names
 
 
 def _is_in_head(paragraph: str) -> bool:

@@ -18,7 +18,7 @@ from tests.support.programs import needs_qt
 from tests.support.waiting import DEADLINE_S, until
 
 README: Final = (Path(__file__).parents[2] / "README.md").read_text("utf-8")
-USAGE: Final = README[README.index("## Usage") : README.index("## Installation")]
+USAGE: Final = README[README.index("## Usage") : README.index("## Limitations")]
 
 
 @contextmanager
@@ -53,7 +53,7 @@ async def test_usage_commands_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     port = str(unused_port())
     environment = {"HOME": str(tmp_path), "PATH": f"{Path(sys.executable).parent}:{os.defpath}"}
     script = "".join(re.findall(r"^```\w+\n(.*?)^```", USAGE, re.MULTILINE | re.DOTALL))
-    # The section on test clusters has the setup that Connect needs.
+    # The commands for scripts have the setup that Connect needs.
     lines = sorted(script.replace("8080", port).splitlines(), key=lambda line: line.startswith("helios-desktop"))
 
     with ExitStack() as second_terminal:
