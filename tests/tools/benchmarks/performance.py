@@ -76,10 +76,10 @@ def performance_page(results: Results) -> str:
 
 
 def _measured(results: Results) -> Iterator[str]:
-    """Yield when and where the benchmarks were measured, one sentence per run."""
+    """Yield where the benchmarks were measured, one sentence per machine."""
     runs: dict[str, list[str]] = {}
     for name, result in results.items():
-        run = f"on {result.date} with {result.cores} cores, Python {result.python} and Qt {result.qt}"
+        run = f"on {result.cores} cores ({result.processor}), with Python {result.python} and Qt {result.qt}"
         runs.setdefault(run, []).append(name)
     for run, names in runs.items():
         yield f"Measured {run}." if len(names) == len(METHODS) else f"Measured {run}: {', '.join(names)}."

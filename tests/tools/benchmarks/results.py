@@ -3,7 +3,7 @@
 import json
 import os
 import platform
-from datetime import UTC, datetime
+import re
 from pathlib import Path
 from typing import Final
 
@@ -15,9 +15,9 @@ FILE: Final = Path(__file__).with_name("results.json")
 
 
 class BenchmarkResult(msgspec.Struct, frozen=True):
-    """One benchmark's figures, with the date (UTC) and environment of the run."""
+    """One benchmark's figures, with the environment of the run."""
 
-    date: str
+    processor: str
     cores: int
     python: str
     qt: str
@@ -29,11 +29,16 @@ Results = dict[str, BenchmarkResult]
 
 
 def measured_now(figures: list[Figure]) -> BenchmarkResult:
-    """Tag figures with today's date, the core count, and the Python and Qt versions. No other host data is stored."""
+    """Tag figures with the processor, its core count, and the Python and Qt versions. No other host data is stored."""
     from PySide6.QtCore import qVersion  # noqa: PLC0415 - the docs tests load results without Qt
 
-    today = datetime.now(UTC).date().isoformat()
-    return BenchmarkResult(today, os.cpu_count() or 1, platform.python_version(), qVersion(), tuple(figures))
+    return BenchmarkResult(_processor(), os.cpu_count() or 1, platform.python_version(), qVersion(), tuple(figures))
+
+
+def _processor() -> str:
+    """Return the processor's model. The benchmarks read `/proc`, so they run only on Linux."""
+    model = re.search(r"^model name\s*: (.+)", Path("/proc/cpuinfo").read_text("utf-8"), re.MULTILINE)
+    return model[1] if model else platform.machine()
 
 
 def load() -> Results:
