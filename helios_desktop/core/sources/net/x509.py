@@ -3,14 +3,11 @@
 Python's `ssl` module only decodes trusted certificates, but diagnostics mostly concern untrusted ones.
 """
 
-import base64
-import re
 import warnings
 from typing import Final, NamedTuple
 
 from helios_desktop.core.sources.net.failures import detail_of
 
-_PEM: Final = re.compile(rb"-----BEGIN CERTIFICATE-----([^-]*)-----END")
 _MAX_NAME_CHARACTERS: Final = 64
 
 
@@ -37,15 +34,15 @@ class X509(NamedTuple):
 
 def read_pem(content: bytes) -> X509 | None:
     """Parse the first certificate in PEM data, or return None if it is missing or malformed."""
-    match = _PEM.search(content)
-    try:
-        return None if match is None else read_der(base64.b64decode(match[1]))
-    except ValueError:
-        return None
+    return _read(content, is_pem=True)
 
 
 def read_der(content: bytes) -> X509 | None:
     """Parse a DER-encoded certificate, or return None if it is malformed."""
+    return _read(content, is_pem=False)
+
+
+def _read(content: bytes, *, is_pem: bool) -> X509 | None:
     from cryptography import x509  # noqa: PLC0415 - rarely needed
     from cryptography.x509.oid import ExtendedKeyUsageOID  # noqa: PLC0415 - rarely needed
 
@@ -54,10 +51,11 @@ def read_der(content: bytes) -> X509 | None:
         attributes = attributes or name.get_attributes_for_oid(x509.NameOID.ORGANIZATION_NAME)
         return _short(attributes[-1].value if attributes else "") or "without a name"
 
+    load = x509.load_pem_x509_certificate if is_pem else x509.load_der_x509_certificate
     try:
         # Suppress RFC 5280 warnings, which would let an untrusted server trigger terminal output.
         with warnings.catch_warnings(action="ignore"):
-            certificate = x509.load_der_x509_certificate(content)
+            certificate = load(content)
             subject = name_of(certificate.subject)
             issuer = name_of(certificate.issuer)
             extensions = {type(extension.value): extension.value for extension in certificate.extensions}

@@ -3,6 +3,7 @@
 import ssl
 from datetime import UTC, datetime
 
+import pytest
 import trustme
 from hypothesis import given
 from hypothesis import strategies as st
@@ -14,7 +15,23 @@ FROM, UNTIL = datetime(1999, 1, 2, tzinfo=UTC), datetime(2060, 3, 4, tzinfo=UTC)
 ISSUED = trustme.CA(organization_name="Ours").issue_cert(
     "one.example", "::1", "ada@example.com", common_name="one\n\x1b[2J", not_before=FROM, not_after=UNTIL
 )
-DER = ssl.PEM_cert_to_DER_cert(ISSUED.cert_chain_pems[0].bytes().decode())
+PEM = ISSUED.cert_chain_pems[0].bytes()
+DER = ssl.PEM_cert_to_DER_cert(PEM.decode())
+ENCRYPTED_KEY = ISSUED.private_key_pem.bytes().replace(
+    b"-----\n", b"-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\n", 1
+)
+SAVED_FILES = {
+    "bundle": PEM + trustme.CA().cert_pem.bytes(),
+    "truncated bundle": PEM + PEM[:200],
+    "key after": PEM + ISSUED.private_key_pem.bytes(),
+    "encrypted key before": ENCRYPTED_KEY + PEM,
+    "CRLF": PEM.replace(b"\n", b"\r\n"),
+    "BOM": b"\xef\xbb\xbf" + PEM,
+    "Latin-1 text before": b"Bag Attributes\n    friendlyName: Z\xfcrich\n-----\n" + PEM,
+    "indented": PEM.replace(b"\n", b"\n  "),
+    "trailing spaces": PEM.replace(b"\n", b" \n"),
+    "no final newline": PEM.rstrip(),
+}
 
 
 def test_certificate_after_key_has_printable_names() -> None:
@@ -22,6 +39,14 @@ def test_certificate_after_key_has_printable_names() -> None:
         "one [2J", "Ours", int(FROM.timestamp()), int(UNTIL.timestamp()), ("one.example", "::1"), is_for_clients=True
     )
     assert read_pem(ISSUED.private_key_pem.bytes()) is None
+
+
+@pytest.mark.parametrize("name", SAVED_FILES)
+def test_first_certificate_is_found(name: str) -> None:
+    certificate = read_pem(SAVED_FILES[name])
+
+    assert certificate is not None
+    assert certificate == read_der(DER)
 
 
 @given(st.integers(0, len(DER)), st.binary(max_size=4), st.integers(0, 8))
