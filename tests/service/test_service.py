@@ -88,7 +88,7 @@ async def test_failed_task_stops_the_service_with_an_error() -> None:
 
         cluster = item.gateway.cluster
         assert isinstance(cluster, SimulatedCluster)
-        cluster._advance = break_down  # type: ignore[method-assign, assignment]
+        cluster._advance = break_down
         assert await asyncio.wait_for(item.ending, 60) is False
 
 

@@ -40,7 +40,7 @@ class OutputStream(io.StringIO):
         self._encoding = encoding
 
     @property
-    def encoding(self) -> str:  # type: ignore[override]  # `io.StringIO` has none
+    def encoding(self) -> str:
         """The simulated encoding."""
         return self._encoding
 

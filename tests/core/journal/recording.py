@@ -74,7 +74,7 @@ class FaultyConnection(sqlite3.Connection):
         error = None if sql.startswith(("SELECT", "PRAGMA")) else self.fault()
         if error is not None:
             raise error
-        return super().execute(sql, *values)  # type: ignore[arg-type]
+        return super().execute(sql, *values)
 
 
 def faulty(fault: Callable[[], Exception | None]) -> Callable[[Path], sqlite3.Connection]:

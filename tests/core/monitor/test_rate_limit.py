@@ -103,7 +103,7 @@ async def harness(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Watched]:
     """A running monitor, whose first member is connected."""
     harness = Watched()
     # The fake session has only the methods that the monitor calls here.
-    monkeypatch.setitem(SOURCES, "etcd", replace(MEMBERS, open_session=harness.open_session))  # type: ignore[arg-type]
+    monkeypatch.setitem(SOURCES, "etcd", replace(MEMBERS, open_session=harness.open_session))
     async with in_background(harness.monitor.run(), "monitor"):
         await asyncio.sleep(0)
         live = ConnectionChange(Phase.LIVE, source="etcd")
@@ -197,7 +197,7 @@ async def test_stop_after_flood_reports_no_error(monkeypatch: pytest.MonkeyPatch
     for turns in range(4):
         harness = Watched()
         # The fake session has only the methods that the monitor calls here.
-        monkeypatch.setitem(SOURCES, "etcd", replace(MEMBERS, open_session=harness.open_session))  # type: ignore[arg-type]
+        monkeypatch.setitem(SOURCES, "etcd", replace(MEMBERS, open_session=harness.open_session))
         async with in_background(harness.monitor.run(), "monitor"):
             while not (harness.sessions and harness.sessions[0].is_running):  # noqa: ASYNC110 - a few turns
                 await asyncio.sleep(0)

@@ -35,8 +35,7 @@ async def recording(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Pa
     states = list[ClusterState]()
     for start_s in (1_700_000_000, 1_700_000_500):
         fake = await start_recorded_cluster(path, start_s)
-        # mypy cannot infer the type of a lambda with a default.
-        fake.monitor.listen(lambda _observations, _events, item=fake: states.append(item.monitor.state))  # type: ignore[misc]
+        fake.monitor.listen(lambda _observations, _events, item=fake: states.append(item.monitor.state))
         fake.go_live()
         advance_cluster(fake, 30)
         elect(fake)

@@ -36,8 +36,7 @@ def test_traceback_has_error_types_and_lines_but_no_data() -> None:
 
 
 def test_name_of_a_missing_attribute_is_included() -> None:
-    # mypy is right: the attribute is missing on purpose.
-    assert traceback_text(raised(lambda: Path().nowhere)).startswith("AttributeError nowhere\n")  # type: ignore[attr-defined]
+    assert traceback_text(raised(lambda: Path().nowhere)).startswith("AttributeError nowhere\n")
 
 
 def test_exception_group_lists_its_members() -> None:

@@ -90,10 +90,10 @@ async def test_flood_from_a_client_that_never_reads_is_disconnected(gateway: Gat
 
     async def flood() -> None:
         async with opened(gateway) as wire:
-            wire.writer.transport.pause_reading()  # type: ignore[attr-defined]  # a stream's transport can
+            wire.writer.transport.pause_reading()
             for _ in range(40):
                 wire.send(frame('{"type":"ping"}') * 100)
-            wire.writer.transport.resume_reading()  # type: ignore[attr-defined]  # as above
+            wire.writer.transport.resume_reading()
             assert await wire.is_cut()
 
     await asyncio.gather(*(flood() for _ in range(size(20, 3))))

@@ -79,7 +79,7 @@ async def running(*command: str | Path, **options: object) -> AsyncIterator[asyn
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.STDOUT,
         start_new_session=True,
-        **options,  # type: ignore[arg-type]  # `env` only
+        **options,
     )
     try:
         yield process
@@ -108,7 +108,7 @@ async def until_printed(process: asyncio.subprocess.Process, *wanted: str) -> li
 async def test_the_python_client_works_as_printed(serve_at: object, tmp_path: Path) -> None:
     script = tmp_path / "guide.py"
     script.write_text(from_guide("Python Client", "python"))
-    async with serve_at(PORT), running(sys.executable, "-u", script) as client:  # type: ignore[operator]  # a fixture
+    async with serve_at(PORT), running(sys.executable, "-u", script) as client:
         lines = await until_printed(client, "Type: status,", "Type: latency,")
     assert lines[0] == "Connected to WebSocket\n"
     assert "'node_id': 'node1'" in "".join(lines)
@@ -119,7 +119,7 @@ async def test_the_javascript_client_works_as_printed(serve_at: object, node: Pa
     script = tmp_path / "guide.mjs"
     script.write_text(from_guide("JavaScript Client", "javascript"))
     async with (
-        serve_at(PORT),  # type: ignore[operator]  # a fixture
+        serve_at(PORT),
         running(node, "--experimental-websocket", script) as client,
     ):
         lines = await until_printed(client, "Received: status", "Received: latency")
@@ -135,7 +135,7 @@ async def test_the_bash_client_works_as_printed(serve_at: object, tmp_path: Path
     script = tmp_path / "guide.sh"
     script.write_text(from_guide("Monitoring Script", "bash"))
     env = {"PATH": f"{tmp_path}:/usr/local/bin:/usr/bin:/bin"}
-    async with serve_at(PORT), running("/bin/bash", script, env=env) as client:  # type: ignore[operator]  # a fixture
+    async with serve_at(PORT), running("/bin/bash", script, env=env) as client:
         lines = await until_printed(client, '"type":"status"', '"type":"latency"')
     assert lines[0] == "Connecting to WebSocket...\n"
 

@@ -29,7 +29,7 @@ async def create_cluster(tmp_path: Path, etcd_version: str) -> AsyncIterator[Cal
     def create(**arguments: object) -> Cluster:
         folder = tmp_path / f"cluster{len(clusters)}"
         folder.mkdir()
-        clusters.append(Cluster(folder, **arguments))  # type: ignore[arg-type]
+        clusters.append(Cluster(folder, **arguments))
         return clusters[-1]
 
     yield create

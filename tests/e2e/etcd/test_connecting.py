@@ -49,7 +49,7 @@ def without_key_usage(authority: trustme.CA) -> trustme.Blob:
     extensions = [extension for extension in old.extensions if not isinstance(extension.value, x509.KeyUsage)]
     times = (old.not_valid_before_utc.replace(tzinfo=None), old.not_valid_after_utc.replace(tzinfo=None))
     builder = x509.CertificateBuilder(old.issuer, old.subject, old.public_key(), 1, *times, extensions)
-    return trustme.Blob(builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM))  # type: ignore[arg-type]
+    return trustme.Blob(builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM))
 
 
 def client_file(certificate: trustme.LeafCert) -> Path:
@@ -70,7 +70,7 @@ class Server:
         """Return working connection options, with `changes` applied."""
         name = etcd_endpoints(endpoint.format(self))
         options = SourceOptions(name=name, ca_file=Path(pem_file(ROOT.cert_pem)), cert_file=client_file(CLIENT))
-        return replace(options, **changes)  # type: ignore[arg-type]
+        return replace(options, **changes)
 
     def present(self, certificate: trustme.LeafCert) -> None:
         """Replace the server's certificate, which etcd reads for each connection."""
@@ -189,7 +189,7 @@ async def test_ca_that_etcdctl_accepts_is_trusted(server: Server, trusted: trust
 
 
 async def test_check_lists_steps_and_warns_if_unverified(server: Server) -> None:
-    server.present(trustme.CA().issue_cert("other.example", **PAST))  # type: ignore[arg-type]
+    server.present(trustme.CA().issue_cert("other.example", **PAST))
     options = server.options(ca_file=None, insecure_skip_tls_verify=True, metrics_port=server.metrics_port)
     confirm_with_etcdctl(options)
     results = await checked(options)
@@ -216,8 +216,8 @@ async def assert_failure(options: SourceOptions, step: CheckStep, pattern: str) 
     ("certificate", "pattern"),
     [
         (None, "requires a client certificate.*--cert"),
-        (ISSUER.issue_cert("c", **PAST), "your client certificate expired on 2021-02-03 04:05.*UTC: .*file.pem.*Renew"),  # type: ignore[arg-type]
-        (ISSUER.issue_cert("c", **FUTURE), "your client certificate is not valid before 2090-02-03.*clock"),  # type: ignore[arg-type]
+        (ISSUER.issue_cert("c", **PAST), "your client certificate expired on 2021-02-03 04:05.*UTC: .*file.pem.*Renew"),
+        (ISSUER.issue_cert("c", **FUTURE), "your client certificate is not valid before 2090-02-03.*clock"),
         (
             trustme.CA(organization_name="Other").issue_cert("c"),
             "rejected your client certificate, issued by Other.*CA",
@@ -238,7 +238,7 @@ async def test_rejected_client_certificate_is_reported(
         (trustme.CA(organization_name="Other").issue_cert("127.0.0.1"), "its issuer, Other, is not in .*--cacert"),
         (ISSUER.issue_cert("a.example", "::1"), "not valid for 127.0.0.1, but for a.example, ::1.*--tls-server-name"),
         (
-            ISSUER.issue_cert("127.0.0.1", **PAST),  # type: ignore[arg-type]  # PAST has only the date arguments
+            ISSUER.issue_cert("127.0.0.1", **PAST),
             "server's certificate has expired.*2021-02-03.*Renew the member's certificate",
         ),
     ],
@@ -258,7 +258,7 @@ async def test_transport_mismatch_is_reported(server: Server) -> None:
 
 
 async def test_renewed_client_certificate_is_used_without_a_restart(server: Server) -> None:
-    path = client_file(ISSUER.issue_cert("client", **PAST))  # type: ignore[arg-type]
+    path = client_file(ISSUER.issue_cert("client", **PAST))
     changes: asyncio.Queue[tuple[Phase, Cause, str]] = asyncio.Queue()
     async with in_background(watch(server.options(cert_file=path), changes), "session"):
         assert (await changes.get())[1] is Cause.TLS

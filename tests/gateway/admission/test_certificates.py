@@ -240,7 +240,7 @@ async def test_incomplete_certificate_renewal_is_logged_once(
         looks += 1
         return look()
 
-    certificates._file_versions = counted  # type: ignore[method-assign]
+    certificates._file_versions = counted
     watching = asyncio.create_task(certificates.watch(0.005))
     leaf = authority.issue()
     authority.put(authority.certificate, leaf.cert_chain_pems[0].bytes())

@@ -157,7 +157,7 @@ async def test_openmetrics_is_used_if_preferred(served: RunningGateway) -> None:
     async with served.http.get(f"{served.url}/metrics", headers={"Accept": OPENMETRICS}) as answer:
         assert answer.headers["Content-Type"].startswith("application/openmetrics-text; version=1.0.0")
         text = await answer.text()
-    families: Any = openmetrics_families(text)  # type: ignore[no-untyped-call]  # it names no types
+    families: Any = openmetrics_families(text)
     names = {family.name for family in families}
     assert {"helios_gateway_logins", "helios_gateway_sockets", "helios_gateway_messages_lost"} <= names
     async with served.http.get(f"{served.url}/metrics") as answer:

@@ -62,7 +62,7 @@ async def test_closing_a_cluster_shows_the_next_one_or_the_start_page(app: Appli
         assert window.windowTitle() == f"{name} · Helios Desktop"
         press(window, "Ctrl+W")
         sentence = f"{name} was closed, and is no longer monitored."
-        await until(lambda sentence=sentence: window.panels.banner.text == sentence)  # type: ignore[misc]  # a default
+        await until(lambda sentence=sentence: window.panels.banner.text == sentence)
     assert app.open_clusters.opened == ()
     assert window.pages.currentWidget() is window.start_page
 

@@ -46,13 +46,13 @@ def test_qt_adds_block_after_table() -> None:
 
 def test_qasync_starts_timer_per_callback() -> None:
     loop = MagicMock()
-    qasync.QEventLoop.call_soon(loop, print)  # type: ignore[attr-defined]  # qasync has no types
+    qasync.QEventLoop.call_soon(loop, print)
     assert loop.call_later.called, "remove QtEventLoop.call_soon if tests/qt/test_loop.py passes without it"
 
 
 def test_qasync_rounds_delay_down() -> None:
     timer = MagicMock()
-    qasync._SimpleTimer.add_callback(timer, MagicMock(), delay=0.0019)  # type: ignore[no-untyped-call]  # qasync has no types
+    qasync._SimpleTimer.add_callback(timer, MagicMock(), delay=0.0019)
     assert timer.startTimer.call_args.args[0] == 1, "remove the rounding in QtEventLoop.call_later"
 
 

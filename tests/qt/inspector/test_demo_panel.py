@@ -46,7 +46,7 @@ async def test_fault_stays_on_for_its_node_and_offers_to_end_it(panel: DemoPanel
 async def test_ending_a_partition_keeps_the_other_faults(panel: DemoPanel, demo: FakeDemo) -> None:
     for name in ("slow", "partition", "stop"):
         click(panel.buttons[name])
-        await until(lambda name=name: is_on(panel.buttons[name]))  # type: ignore[misc]  # a lambda with a default
+        await until(lambda name=name: is_on(panel.buttons[name]))
     demo.faults.clear()
     click(panel.buttons["partition"])
     await until(lambda: not is_on(panel.buttons["partition"]))
@@ -123,7 +123,7 @@ async def test_buttons_follow_another_client(panel: DemoPanel, demo: FakeDemo) -
 async def test_commands_are_sent_once(panel: DemoPanel, demo: FakeDemo) -> None:
     for number, name in enumerate(("transfer", "snapshot", "remove", "add"), 1):
         click(panel.buttons[name])
-        await until(lambda number=number: len(demo.faults) == number)  # type: ignore[misc]  # a lambda with a default
+        await until(lambda number=number: len(demo.faults) == number)
     assert demo.faults == [
         {"fault": "transfer", "node": "node1"},
         {"fault": "snapshot", "node": "node1"},

@@ -246,8 +246,7 @@ async def test_arrow_keys_open_events_and_incidents(recorded_driver: WindowDrive
         await recorded_driver.settle()
         assert recorded_driver.rows.current is not None
         assert recorded_driver.rows.current.key == row.key
-        # mypy cannot infer the type of a lambda with a default.
-        await until(lambda row=row: side.is_open("why" if row.incident else "inspector"))  # type: ignore[misc]
+        await until(lambda row=row: side.is_open("why" if row.incident else "inspector"))
     assert any(row.incident for row in rows)
 
 
@@ -415,8 +414,7 @@ async def test_filter_error_messages(driver: WindowDriver) -> None:
 
     for text, reason in (("/x(/", "not a valid"), ("severity:loud", "Unknown severity"), ("/(a|aa)+$/", "too long")):
         user.fill(driver.header.search, text)
-        # mypy cannot infer the type of a lambda with a default.
-        await until(lambda reason=reason: reason in driver.header.message.accessibleName())  # type: ignore[misc]
+        await until(lambda reason=reason: reason in driver.header.message.accessibleName())
     assert driver.texts == []
     assert driver.panel.page.rows == ()
     assert not driver.panel.is_loading

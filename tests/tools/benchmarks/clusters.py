@@ -73,7 +73,7 @@ class _Recording:
 
 @asynccontextmanager
 async def _process(*command: str, **options: object) -> AsyncIterator[asyncio.subprocess.Process]:
-    process = await asyncio.create_subprocess_exec(*command, cwd=ROOT, **options)  # type: ignore[arg-type]  # passed on
+    process = await asyncio.create_subprocess_exec(*command, cwd=ROOT, **options)
     try:
         yield process
     finally:

@@ -43,11 +43,11 @@ def listening(root: QWidget) -> Iterator[list[Written]]:
             texts.append(text._replace(rect=rect, lost=0.0 if rect is None else _lost(rect, self.device(), root)))
         return draw(self, *arguments)
 
-    QPainter.drawText = recording_draw_text  # type: ignore[method-assign, assignment]
+    QPainter.drawText = recording_draw_text
     try:
         yield texts
     finally:
-        QPainter.drawText = draw  # type: ignore[method-assign]
+        QPainter.drawText = draw
         viewports.clear()
 
 

@@ -33,7 +33,7 @@ async def pass_time(watcher: SessionWatcher, session: HeliosSession, seconds: in
     for _step in range(seconds // 5):
         frames = len(watcher.texts(Kind.FRAME))
         watcher.jump(session, 5)
-        await watcher.until(lambda count=frames: len(watcher.texts(Kind.FRAME)) > count)  # type: ignore[misc]
+        await watcher.until(lambda count=frames: len(watcher.texts(Kind.FRAME)) > count)
 
 
 @pytest.mark.slow
