@@ -23,7 +23,7 @@ QUIET_LIMITS = Limits(status_s=3600, latency_s=3600, uptime_s=3600, sweep_s=0.02
 
 
 class Clock:
-    """A manually advanced wall clock."""
+    """A wall clock that the test advances."""
 
     def __init__(self) -> None:
         self.now_ns = 1_800_000_000_000_000_000

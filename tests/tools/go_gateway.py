@@ -1,4 +1,4 @@
-"""Run the Go gateway stub for manual testing with the desktop app: `python -m tests.tools.go_gateway`."""
+"""Run the Go gateway stub to try the desktop app against it: `python -m tests.tools.go_gateway`."""
 
 import argparse
 import asyncio

@@ -1,4 +1,4 @@
-"""Read and write the saved clusters in `profiles.toml`, which users may also edit by hand.
+"""Read and write the saved clusters in `profiles.toml`, which users may also open in an editor.
 
     [profiles.prod]
     name = "Production"
@@ -287,7 +287,7 @@ class SavedClusters:
         known = self.list()
         if saved_cluster in known:
             return
-        # Only this name is checked, so that hand-edited duplicates do not block changes to other clusters.
+        # Only this name is checked, so that duplicates in the file do not block changes to other clusters.
         if any(
             saved_cluster.name.casefold() == other.name.casefold() for other in known if other.id != saved_cluster.id
         ):

@@ -1,4 +1,4 @@
-"""The saved clusters file: manual edits, saving, error reporting and undoing removals."""
+"""The saved clusters file: users' edits, saving, error reporting and undoing removals."""
 
 import errno
 import os
@@ -23,7 +23,7 @@ from helios_desktop.core.config.secrets import Secrets
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.support.systems import assert_mode, posix_files
 
-BY_HAND = """\
+USER_FILE = """\
 # The ones on call need these.
 [profiles.prod]   # the real one
 name = "Production"
@@ -56,7 +56,7 @@ def test_a_missing_file_has_no_saved_clusters(tmp_path: Path) -> None:
 
 
 def test_a_file_edited_by_hand_is_read_in_order(tmp_path: Path) -> None:
-    prod, dev = write(tmp_path, BY_HAND).list()
+    prod, dev = write(tmp_path, USER_FILE).list()
     assert prod == SavedCluster(
         id="prod",
         name="Production",
@@ -69,7 +69,7 @@ def test_a_file_edited_by_hand_is_read_in_order(tmp_path: Path) -> None:
 
 
 def test_a_saved_cluster_is_found_by_name_case_or_id(tmp_path: Path) -> None:
-    saved_clusters = write(tmp_path, BY_HAND)
+    saved_clusters = write(tmp_path, USER_FILE)
     for name in ("Production", "pRODUCTION", "prod"):
         cluster = saved_clusters.get(name)
         assert cluster is not None
@@ -78,18 +78,18 @@ def test_a_saved_cluster_is_found_by_name_case_or_id(tmp_path: Path) -> None:
 
 
 def test_saving_keeps_comments_order_and_formatting(tmp_path: Path) -> None:
-    saved_clusters = write(tmp_path, BY_HAND)
+    saved_clusters = write(tmp_path, USER_FILE)
     prod = saved_clusters.list()[0]
     values = {name: getattr(prod, name) for name in prod.__struct_fields__}
     saved_clusters.save(SavedCluster(**{**values, "environment": "STAGE", "allows_plain_text": True}))
-    expected = BY_HAND.replace('"PROD"', '"STAGE"').replace(
+    expected = USER_FILE.replace('"PROD"', '"STAGE"').replace(
         'topics = ["status", "latency"]\n', 'topics = ["status", "latency"]\nallows_plain_text = true\n'
     )
     assert saved_clusters.path.read_text("utf-8") == expected
 
 
 def test_default_values_are_removed_from_the_file(tmp_path: Path) -> None:
-    saved_clusters = write(tmp_path, BY_HAND)
+    saved_clusters = write(tmp_path, USER_FILE)
     saved_clusters.save(SavedCluster(id="prod", name="Production", addresses=("https://a.example.com:8443",)))
     text = saved_clusters.path.read_text("utf-8")
     assert "username" not in text
@@ -122,20 +122,20 @@ def test_concurrent_saves_lose_no_cluster(tmp_path: Path) -> None:
 
 
 def test_new_ids_are_unique(tmp_path: Path) -> None:
-    saved_clusters = write(tmp_path, BY_HAND)
+    saved_clusters = write(tmp_path, USER_FILE)
     assert saved_clusters.new_id("Dev!") != saved_clusters.new_id("Dev!")  # also after one was deleted
     assert saved_clusters.new_id("日本").startswith("profile-")
 
 
 def test_duplicate_names_are_rejected(tmp_path: Path) -> None:
-    saved_clusters = write(tmp_path, BY_HAND)
+    saved_clusters = write(tmp_path, USER_FILE)
     with pytest.raises(SavedClusterError, match="already"):
         saved_clusters.save(SavedCluster(id="dev-2", name="dev", addresses=("localhost:1",)))
-    assert saved_clusters.path.read_text("utf-8") == BY_HAND
+    assert saved_clusters.path.read_text("utf-8") == USER_FILE
 
 
 def test_removing_a_cluster_keeps_the_others(tmp_path: Path) -> None:
-    saved_clusters = write(tmp_path, BY_HAND)
+    saved_clusters = write(tmp_path, USER_FILE)
     saved_clusters.remove(saved_clusters.list()[0].id)
     assert [saved_cluster.name for saved_cluster in saved_clusters.list()] == ["Dev"]
     saved_clusters.remove("dev")
@@ -143,7 +143,7 @@ def test_removing_a_cluster_keeps_the_others(tmp_path: Path) -> None:
 
 
 def test_crlf_line_ends_and_a_byte_order_mark_are_read(tmp_path: Path) -> None:
-    saved_clusters = write(tmp_path, "\ufeff" + BY_HAND.replace("\n", "\r\n"))
+    saved_clusters = write(tmp_path, "\ufeff" + USER_FILE.replace("\n", "\r\n"))
     assert len(saved_clusters.list()) == 2
     saved_clusters.save(SavedCluster(id="dev", name="Dev", addresses=("localhost:8081",)))
     assert b'addresses = ["localhost:8081"]\r\n' in saved_clusters.path.read_bytes()
@@ -153,7 +153,7 @@ def test_crlf_line_ends_and_a_byte_order_mark_are_read(tmp_path: Path) -> None:
 def test_saving_keeps_a_symbolic_link(tmp_path: Path) -> None:
     (tmp_path / "dotfiles").mkdir()
     target = tmp_path / "dotfiles" / "mine.toml"
-    target.write_text(BY_HAND, "utf-8")
+    target.write_text(USER_FILE, "utf-8")
     (tmp_path / "profiles.toml").symlink_to(target)
     SavedClusters(tmp_path).remove("dev")
     assert (tmp_path / "profiles.toml").is_symlink()
@@ -181,8 +181,8 @@ def test_saving_keeps_a_symbolic_link(tmp_path: Path) -> None:
     ],
 )
 def test_invalid_file_reports_line_and_is_unchanged(tmp_path: Path, old: str, new: str, line: int, reason: str) -> None:
-    assert old in BY_HAND
-    saved_clusters = write(tmp_path, BY_HAND.replace(old, new))
+    assert old in USER_FILE
+    saved_clusters = write(tmp_path, USER_FILE.replace(old, new))
     before = saved_clusters.path.read_bytes()
     for call in (
         saved_clusters.list,
@@ -206,13 +206,13 @@ def test_write_error_leaves_no_temp_file(tmp_path: Path, monkeypatch: pytest.Mon
     def replace(_self: Path, _config: Path) -> Path:
         raise PermissionError(13, os.strerror(13))
 
-    saved_clusters = write(tmp_path, BY_HAND)
+    saved_clusters = write(tmp_path, USER_FILE)
     monkeypatch.setattr(Path, "replace", replace)
     with pytest.raises(
         SavedClusterError, match=r"Cannot write .*: Permission denied\. The saved clusters were not changed"
     ):
         saved_clusters.remove("dev")
-    assert saved_clusters.path.read_text("utf-8") == BY_HAND
+    assert saved_clusters.path.read_text("utf-8") == USER_FILE
     assert files_in(tmp_path) == ["profiles.toml"]
 
 
@@ -381,7 +381,7 @@ def test_duplicate_names_allow_other_changes(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("code", "advice"), [(errno.ENOSPC, "Free some space"), (errno.EACCES, "permissions")])
 def test_write_advice_matches_cause(tmp_path: Path, code: int, advice: str) -> None:
-    saved_clusters = write(tmp_path, BY_HAND)
+    saved_clusters = write(tmp_path, USER_FILE)
     error = OSError(code, os.strerror(code))
     with mock.patch.object(Path, "replace", side_effect=error), pytest.raises(SavedClusterError, match=advice):
         saved_clusters.remove("dev")

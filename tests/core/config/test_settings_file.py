@@ -1,4 +1,4 @@
-"""The settings file: manual edits, saving and error reporting."""
+"""The settings file: users' edits, saving and error reporting."""
 
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -18,7 +18,7 @@ from helios_desktop.core.config.toml_file import EditError
 from helios_system.setting_info import setting_info
 from tests.support.examples import examples
 
-BY_HAND = """\
+USER_FILE = """\
 # For the wall.
 [window]   # the one in the corridor
 theme = 'dark'  # it is dark there
@@ -66,7 +66,7 @@ def test_a_missing_file_has_default_settings(tmp_path: Path) -> None:
 
 
 def test_a_file_edited_by_hand_is_read(tmp_path: Path) -> None:
-    settings, problems = write(tmp_path, BY_HAND).read()
+    settings, problems = write(tmp_path, USER_FILE).read()
     assert settings.window.theme == "dark"
     assert settings.window.times == "local"
     assert settings.recording.keep_days == 90
@@ -74,10 +74,10 @@ def test_a_file_edited_by_hand_is_read(tmp_path: Path) -> None:
 
 
 def test_a_change_keeps_comments_order_and_formatting(tmp_path: Path) -> None:
-    file = write(tmp_path, BY_HAND)
+    file = write(tmp_path, USER_FILE)
     file.put(("window", "times"), "utc")
     file.put(("recording", "keep_days"), 30)
-    assert file.path.read_text("utf-8") == BY_HAND.replace("90", "30").replace(
+    assert file.path.read_text("utf-8") == USER_FILE.replace("90", "30").replace(
         "it is dark there\n", 'it is dark there\ntimes = "utc"\n'
     )
     file.put(("window", "theme"), "system")
@@ -193,7 +193,7 @@ def test_any_changes_keep_comments_and_are_read_back(above: list[str], changes: 
 @pytest.mark.slow
 @given(st.text(alphabet=st.sampled_from(_BAD_SIGNS) | st.characters(codec="utf-8"), max_size=60), CHANGES)
 def test_any_text_is_changed_correctly_or_not_at_all(garbage: str, changes: list[tuple[Setting, Any]]) -> None:
-    for text in (garbage, f"[window]\n{garbage}", f"{BY_HAND}\n{garbage}"):
+    for text in (garbage, f"[window]\n{garbage}", f"{USER_FILE}\n{garbage}"):
         _settings, problems = read_settings(text, Settings)
         assert all(1 <= problem.line <= text.count("\n") + 1 and problem.reason for problem in problems)
         for setting, value in changes:

@@ -14,7 +14,7 @@ from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
 
 REAL, GUIDE = "/api/v1/auth/login", "/api/auth/login"
-BY_HAND = """\
+USER_FILE = """\
 # The ones on call need these.
 [profiles.prod]   # the real one
 name = "Production"
@@ -34,7 +34,7 @@ class SavedClusterMonitor:
 
     def __init__(self, folder: Path, *, saved_id: str = "prod", login_path: str = "") -> None:
         self.saved_clusters = SavedClusters(folder)
-        self.saved_clusters.path.write_text(BY_HAND, "utf-8")
+        self.saved_clusters.path.write_text(USER_FILE, "utf-8")
         config = ClusterConfig(
             "Production",
             parse_addresses("https://a.example.com:8443 https://b.example.com:8443"),
@@ -63,19 +63,19 @@ def run(tmp_path: Path) -> SavedClusterMonitor:
 
 def test_saving_login_path_preserves_file(run: SavedClusterMonitor) -> None:
     run.log_in(REAL)
-    assert run.text == BY_HAND.replace("]\n\n[profiles.dev]", f']\nlogin_path = "{REAL}"\n\n[profiles.dev]')
+    assert run.text == USER_FILE.replace("]\n\n[profiles.dev]", f']\nlogin_path = "{REAL}"\n\n[profiles.dev]')
 
 
 def test_a_known_login_path_is_not_saved_again(tmp_path: Path) -> None:
     run = SavedClusterMonitor(tmp_path, login_path=REAL)
     run.log_in(REAL)
-    assert run.text == BY_HAND
+    assert run.text == USER_FILE
 
 
 def test_nothing_is_saved_without_a_login(run: SavedClusterMonitor) -> None:
     run.log_in("")
     run._monitor.apply(tick(2))
-    assert run.text == BY_HAND
+    assert run.text == USER_FILE
 
 
 def test_a_changed_login_path_is_saved(run: SavedClusterMonitor) -> None:
@@ -107,10 +107,10 @@ def test_an_invalid_file_is_not_changed(run: SavedClusterMonitor, broken: str) -
 @pytest.mark.parametrize("path", ["/not a path", "no-slash", "/x?token=hunter2"])
 def test_an_invalid_login_path_is_not_saved(run: SavedClusterMonitor, path: str) -> None:
     run.log_in(path)
-    assert run.text == BY_HAND
+    assert run.text == USER_FILE
 
 
 def test_the_login_path_of_an_unsaved_cluster_is_not_saved(tmp_path: Path) -> None:
     run = SavedClusterMonitor(tmp_path, saved_id="")
     run.log_in(REAL)
-    assert run.text == BY_HAND
+    assert run.text == USER_FILE

@@ -39,7 +39,7 @@ def descending(newest: int, oldest: int) -> list[int]:
 
 
 class PanelDriver:
-    """Driver for a manually refreshed timeline panel and a cluster that reports numbered errors."""
+    """Driver for a timeline panel that the test refreshes, and a cluster that reports numbered errors."""
 
     def __init__(self, fake: FakeCluster) -> None:
         self.fake = fake

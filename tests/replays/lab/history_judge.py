@@ -25,7 +25,7 @@ def judge_history(truth: Truth, expected: Expected, history: History, slowdown: 
 
 
 def truth_lines(truth: Truth) -> list[str]:
-    """Format the ground truth for manual review."""
+    """Format the ground truth as readable text."""
     lines = [(mark.at, mark.text) for mark in truth.marks]
     lines += [(pause.since, f"no write succeeds for {pause.length_s:.1f} s") for pause in _outages(truth, 1)]
     return [

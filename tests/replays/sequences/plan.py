@@ -73,7 +73,7 @@ class SequenceTruth:
     nodes: int = 3
 
     def lines(self) -> list[str]:
-        """Format the ground truth for manual review."""
+        """Format the ground truth as readable text."""
         periods = sorted([*self.faults, *self.outages], key=lambda period: period.since)
         return [*map(str, periods), f"the run ends at {self.end:.0f} s"]
 

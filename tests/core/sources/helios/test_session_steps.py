@@ -1,4 +1,4 @@
-"""Step-by-step session behaviour under a manually advanced clock."""
+"""Step-by-step session behaviour under a clock that the test advances."""
 
 import asyncio
 import logging
@@ -43,7 +43,7 @@ class StillWatcher(SessionWatcher):
 
 
 class ManualGateway(SmallGateway):
-    """A gateway whose sockets are driven manually by the test. Tokens expire after 10 s."""
+    """A gateway whose sockets are driven by the test. Tokens expire after 10 s."""
 
     def __init__(self) -> None:
         super().__init__(self._listen)
