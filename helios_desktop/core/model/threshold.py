@@ -5,7 +5,7 @@ from typing import Annotated
 import msgspec
 from msgspec import Meta, Struct
 
-from helios_protocol.timestamps import EpochNs, timestamp_or_none
+from helios_protocol.timestamps import DurationNs, EpochNs, timestamp_or_none
 
 _Limit = Annotated[float, Meta(ge=-1e18, le=1e18)]
 
@@ -48,6 +48,7 @@ class Breach(Struct, frozen=True, tag=True):
         until_ns: When the graph returned within its limit, or None. Without `is_end_seen`, it is a lower bound.
         is_closed: Whether the graph has stayed within its limit for long enough, or the threshold was removed.
         is_removed: Whether it was closed because its threshold is no longer in the settings.
+        unobserved_ns: The total time without data between its values beyond the limit.
     """
 
     graph: str
@@ -62,6 +63,7 @@ class Breach(Struct, frozen=True, tag=True):
     is_closed: bool = False
     is_removed: bool = False
     worst_ns: EpochNs = 0
+    unobserved_ns: DurationNs = 0
 
     def summary(self, event_type: str = "") -> str:
         """Return a line like `Lag above 100: peak 412 on node2`."""

@@ -6,7 +6,7 @@ from typing import Final
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import sanitize_line
 from helios_desktop.core.model.threshold import Breach
-from helios_desktop.core.text.formatting import length_text
+from helios_desktop.core.text.formatting import age_text, length_text, minimum_text
 from helios_desktop.core.timeline.fault_rows import END_UNKNOWN
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.timestamps import EpochNs
@@ -93,15 +93,20 @@ def _row(breach: Breach, last_ns: EpochNs, *, is_monitored: bool = False) -> Row
     is_lasting = is_monitored and breach.until_ns is None
     is_end_missed = not (is_lasting or breach.is_end_seen)
 
-    duration = length_text(breach.since_ns, until_ns) if until_ns > breach.since_ns else ""
-    if duration and is_end_missed:
-        duration = f"> {duration}"
+    if is_end_missed or breach.unobserved_ns:
+        minimum = minimum_text(until_ns - breach.since_ns - breach.unobserved_ns)
+        duration = f"> {minimum}" if minimum else ""
+    else:
+        duration = length_text(breach.since_ns, until_ns) if until_ns > breach.since_ns else ""
+
     if breach.is_removed:
         rest = _REMOVED
     elif is_end_missed:
         rest = END_UNKNOWN
     else:
         rest = ""
+    if breach.unobserved_ns:
+        rest = f"No data for {age_text(breach.unobserved_ns)} of this period. {rest}".rstrip()
 
     return Row(
         key=f"breach {breach.graph} {breach.since_ns}",

@@ -160,3 +160,15 @@ def test_end_of_breach_keeps_the_case_of_its_metric() -> None:
     event = inferred("threshold_ended", "", breach, tick(2), before=None)
 
     assert describe_change(event).subject == "queue above 5 ended: peak 7."
+
+
+def test_minimum_duration_leaves_out_time_without_data():
+    driver = BreachDriver()
+    driver.exceed(25, 30, 37, 38)
+    driver.report(unobserved_ns=12 * NS)
+    driver.recover()
+
+    row = only_breach(build_live_timeline(driver.observations))
+
+    assert (row.duration, row.shortest_ns, row.duration_ns) == ("> 8\xa0s", 8 * NS, 20 * NS)
+    assert row.rest == "No data for 12\xa0s of this period."

@@ -3,7 +3,7 @@
 import math
 from collections.abc import Iterator
 from fractions import Fraction
-from typing import Final
+from typing import Any, Final
 
 from helios_desktop.core.cluster.ingest.counter_samples import is_rate_interval
 from helios_desktop.core.cluster.ingest.interval_means import is_cumulative
@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.ingest.staleness import current_latency, last_o
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status
 from helios_desktop.core.cluster.state import ClusterState, IntervalMean, ObserverState
 from helios_desktop.core.diagnosis.rules.catalog import GRAPHS
-from helios_desktop.core.model.member_report import Role
+from helios_desktop.core.model.member_report import Role, Sourced
 from helios_desktop.core.model.observation import CONNECTED, STATUS_PERIOD_NS, Kind, Observation
 from helios_desktop.core.projection.history.metric_history import end_stale_metrics, sample_metrics
 from helios_desktop.core.projection.history.series import (
@@ -50,7 +50,7 @@ def add_samples(store: SeriesStore, before: ClusterState, after: ClusterState, o
     old_observer = before.observers.get(observation.observer)
     observer = after.observers.get(observation.observer)
     old_status = None if old_observer is None else old_observer.report.status
-    has_status = observer is not None and observer.report.status is not old_status
+    has_status = observer is not None and _is_new(observer.report.status, old_status, after)
 
     if after.term != before.term or (has_status and observer is _find_fallback_observer(after)):
         _add_term(store, after, observation.received_ns)
@@ -80,6 +80,11 @@ def add_samples(store: SeriesStore, before: ClusterState, after: ClusterState, o
     _add_reported(store, after, old_observer, observer, observation)
 
 
+def _is_new(report: Sourced[Any] | None, previous: object, state: ClusterState) -> bool:
+    """Return whether a report has just arrived. One from the last run also reappears, when its server turns up."""
+    return report is not None and report is not previous and report.at_ns >= state.launched_ns
+
+
 def _is_reporting(observer: ObserverState) -> bool:
     return observer.connection.phase in CONNECTED and observer.report.stopped is None
 
@@ -104,8 +109,8 @@ def _add_reported(
     last_status = None if old_observer is None else old_observer.report.status
     latency = observer.report.latency
     status = observer.report.status
-    has_latency = latency is not None and latency is not last_latency
-    has_status = status is not None and status is not last_status
+    has_latency = _is_new(latency, last_latency, state)
+    has_status = _is_new(status, last_status, state)
 
     if old_observer is not None and observer.report.measurements is not old_observer.report.measurements:
         _add_measured(store, state, observer, observation.received_ns)
@@ -164,7 +169,7 @@ def _sample_ranges(store: SeriesStore, before: ClusterState, after: ClusterState
     old_observer = before.observers.get(observation.observer)
     observer = after.observers.get(observation.observer)
     latency = None if observer is None else observer.report.latency
-    is_new = latency is not None and (old_observer is None or latency is not old_observer.report.latency)
+    is_new = _is_new(latency, None if old_observer is None else old_observer.report.latency, after)
     if observation.kind is Kind.FRAME and not is_new:
         return  # any series that this message invalidates is ended on the next tick
 
