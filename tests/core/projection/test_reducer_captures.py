@@ -140,7 +140,7 @@ def test_captured_scenario_state_and_events(captures: Path, name: str) -> None:
     assert health.leader == expected.leader
     assert nodes == expected.nodes
     assert (health.level, health.writes) == expected.health
-    events = [event for event in driver.events if event.type not in SILENT]
+    events = [event for event in driver.events if event.type not in SILENT and not event.is_request]
     rows = [f"{'ƒ ' if event.is_derived else ''}{event.type} {summary(event)}" for event in events]
     assert len(rows) == len(expected.changes)
     assert [row for row, begin in zip(rows, expected.changes, strict=True) if not row.startswith(begin)] == []
