@@ -37,7 +37,7 @@ def check(file: Path, section: str, access: SourceOptions | None = None) -> None
             "line 3: [cluster] sources, entry 2 (“127.0.0.1:1”): two clusters",
         ),
         ('sources = ["ada:hunter2@127.0.0.1:1"]', "line 2: [cluster] sources, entry 1: An address must not"),
-        ('sources = ["127.0.0.1:1", "ssh://one"]', "line 2: [cluster] sources, entry 2 (“ssh://one”): SSH access"),
+        ('sources = ["127.0.0.1:1", "ssh://one"]', "line 2: [cluster] sources, entry 2 (“ssh://one”): Unsupported"),
         ('sources = ["127.0.0.1:1"]\nnats = "http://127.0.0.1:2"', "line 3: [cluster] nats: "),
     ],
 )

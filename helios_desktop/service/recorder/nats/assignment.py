@@ -36,15 +36,15 @@ class Presence(Struct, frozen=True):
         watched: Monitoring quality for each assigned cluster, keyed by the cluster's name in NATS.
         alerting: The clusters for which the recorder holds the lease and has open alerts.
         unstored: The clusters with recent history that the recorder has yet to upload.
-        is_ready: Whether the recorder's own readiness checks pass. Versions up to 0.13.0 do not publish it.
-        health: The health level of each cluster in `watched`. Versions up to 0.13.0 do not publish it.
+        is_ready: Whether the recorder's own readiness checks pass.
+        health: The health level of each cluster in `watched`.
     """
 
     configuration: str
     watched: dict[str, WatchQuality]
     alerting: frozenset[str] = frozenset()
     unstored: frozenset[str] = frozenset()
-    is_ready: bool = True
+    is_ready: bool = False
     health: dict[str, Health] = {}
 
     def changed_clusters(self, old: "Presence") -> set[str]:

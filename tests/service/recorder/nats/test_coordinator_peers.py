@@ -45,9 +45,9 @@ def test_peer_with_deleted_or_damaged_key_is_ignored(data: bytes) -> None:
     assert peers.changed == {"orders"}
 
 
-def test_presence_from_0_13_counts_as_ready() -> None:
+def test_peer_is_not_ready_unless_it_says_so() -> None:
     peers = Peers()
 
     peers.renew("a", pack({"configuration": "same", "watched": {}, "alerting": [], "unstored": []}), 0)
 
-    assert peers.live["a"].is_ready
+    assert not peers.live["a"].is_ready

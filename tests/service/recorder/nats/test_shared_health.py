@@ -46,13 +46,6 @@ def test_peer_with_the_best_view_decides(coordinator: Coordinator) -> None:
     assert coordinator.clusters[KEY].health() is Health.DEGRADED
 
 
-def test_peer_from_0_13_reports_no_level(coordinator: Coordinator) -> None:
-    coordinator._peers.renew("b", pack({"configuration": "same", "watched": {KEY: [True, True]}}), 0)
-
-    assert coordinator.other_watchers(KEY) == ["b"]
-    assert coordinator.clusters[KEY].health() is Health.UNKNOWN
-
-
 @pytest.mark.parametrize(("age_ns", "level"), [(0, Health.HEALTHY), (STALE_AFTER_NS + 1, Health.UNKNOWN)])
 def test_level_of_a_stalled_monitor_is_unknown(coordinator: Coordinator, age_ns: int, level: Health) -> None:
     state = Mock(ClusterState, now_ns=0, members=("node1",), health=ClusterHealth(level=Health.HEALTHY))
