@@ -1,9 +1,11 @@
 """Tests for notes, gaps and runs at the edges of an exported range, which includes its start and excludes its end."""
 
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
+from helios_desktop.core.export import report as report_module
 from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.metadata import ExportMetadata, notes_record, read_meta, span_record, states_of
 from helios_desktop.core.export.progress import Job
@@ -143,8 +145,9 @@ def test_report_has_notes_gaps_and_messages_of_both_runs(healthy_runs: Path) -> 
 
 def test_only_last_run_has_ongoing_incident(failing_runs: Path) -> None:
     with read_range(failing_runs, None, None, Job(lambda _share: None)) as recorded:
-        incidents = recorded.history.incidents
-    assert [(item.incident.nodes, item.row.is_open, item.end_ns) for item in incidents] == [
+        history = recorded.history
+    incidents = sorted(history.incidents, key=lambda item: item.seen_ns)
+    assert [(item.incident.nodes, item.incident.key in history.ongoing, item.seen_ns) for item in incidents] == [
         (("node2",), False, ns(6)),
         (("node3",), True, ns(56)),
     ]
@@ -173,3 +176,44 @@ def test_report_about_incident_of_earlier_run(failing_runs: Path) -> None:
     assert page.all("article") == []
     assert page.one("h1").text == "node2 was down for at least 3 s"
     assert page.one("header").classes() == set()
+
+
+@pytest.fixture(scope="module")
+def resolved_fault(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Record a run in which node2 stops at 2 s, answers again at 10 s, and is then healthy for a minute."""
+    driver = run_from(0, ("node2",))
+    for stopped in [("node2",)] * 2 + [()] * 30:
+        driver.beat(but=stopped)
+        driver.wait(2)
+    return record(tmp_path_factory.mktemp("edges") / "resolved.helios", driver.observations)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("since_s", "until_s", "period", "tint"),
+    [
+        (5, 70, "15 Jan, 08:00:02 to 08:00:11 UTC. Resolved.", set()),
+        (0, 8, "Since 15 Jan, 08:00:02 UTC. Ongoing.", {"degraded"}),
+        (5, 8, "Since 15 Jan, 08:00:02 UTC. Ongoing.", {"degraded"}),
+        (0, 13, "15 Jan, 08:00:02 to 08:00:11 UTC. Resolved.", set()),
+    ],
+    ids=["begins inside", "ends inside", "lies inside", "ends while recovering"],
+)
+def test_report_of_range_that_cuts_an_incident(
+    resolved_fault: Path, monkeypatch: pytest.MonkeyPatch, since_s: int, until_s: int, period: str, tint: set[str]
+) -> None:
+    render = Mock(wraps=report_module.render)
+    monkeypatch.setattr(report_module, "render", render)
+
+    page = report(resolved_fault, since_ns=ns(since_s), until_ns=ns(until_s))
+
+    ((description, _chart),) = render.call_args.args[0]["descriptions"]
+    assert description.period == period
+    assert page.one("header").classes() == tint
+
+
+@pytest.mark.slow
+def test_incident_of_stopped_run_is_not_called_resolved(failing_runs: Path) -> None:
+    earlier, later = report(failing_runs).all("article")
+    assert "08:00:02 UTC. End not recorded." in earlier.text
+    assert "08:00:52 UTC. Ongoing." in later.text
