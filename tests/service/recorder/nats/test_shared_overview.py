@@ -7,6 +7,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.diagnosis.incidents.rows import incident_rows
@@ -85,3 +86,15 @@ def test_impossible_values_are_rejected(
     valid = msgspec.json.decode(decompress(pack_overview(state, state.now_ns, overview, []), 2**24))
     with pytest.raises(SharingError):
         describe_shared(pack(valid | forged_fields), CONFIG, "b", slowdown=1)
+
+
+def test_state_of_an_older_release_is_not_migrated(snapshots: list[tuple[ClusterState, Overview]]) -> None:
+    state, overview = snapshots[0]
+    valid = msgspec.json.decode(decompress(pack_overview(state, state.now_ns, overview, []), 2**24))
+    fields = msgspec.json.decode(decompress(store(state), 2**24))
+    del fields["breaches"]
+    older = compress(msgspec.json.encode(fields), 1)
+    assert restore(older).now_ns == state.now_ns
+
+    with pytest.raises(SharingError):
+        describe_shared(pack(valid | {"checkpoint": older}), CONFIG, "b", slowdown=1)
