@@ -17,6 +17,8 @@ from helios_desktop.service.recorder.nats.connection_config import NatsConfig
 from helios_desktop.service.recorder.nats.coordinator import EXPIRY_S, Coordinator
 from helios_desktop.service.recorder.nats.storage import pack
 
+pytestmark = pytest.mark.slow  # the quick tier does not install the NATS client
+
 KEY = "helios-orders"
 
 
