@@ -1,4 +1,4 @@
-"""Idempotence and version selection of the migrations, on the recordings of every release."""
+"""Idempotence and version selection of the migrations, on the recordings and journals of every release."""
 
 import lzma
 from collections.abc import Iterator
@@ -17,12 +17,15 @@ from helios_desktop.core.migrations.state import upgrade_state
 from helios_desktop.core.model.compression import decompress
 from helios_desktop.core.model.event import SerializedBody
 from helios_desktop.core.projection.history.series_store import decode_samples
-from tests.compatibility.freeze import RELEASES
+from tests.compatibility.releases import RELEASES
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.fixture(params=sorted(RELEASES.glob("*/*.helios.xz")), ids=lambda path: f"{path.parent.name}-{path.stem}")
+FILES = sorted((*RELEASES.glob("*/*.helios.xz"), *RELEASES.rglob("*.journal.xz")))
+
+
+@pytest.fixture(params=FILES, ids=lambda path: path.relative_to(RELEASES).as_posix())
 def reader(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[JournalReader]:
     path = tmp_path / "recording.helios"
     path.write_bytes(lzma.decompress(request.param.read_bytes()))

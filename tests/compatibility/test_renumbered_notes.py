@@ -13,7 +13,7 @@ from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.recordings.note_links import noted_events
 from helios_desktop.core.recordings.saving import rebuild
-from tests.compatibility.freeze import RELEASES
+from tests.compatibility.releases import RELEASES
 
 
 @pytest.mark.slow

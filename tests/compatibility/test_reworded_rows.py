@@ -13,7 +13,7 @@ from helios_desktop.core.model.event_filter import EventFilter, tokens
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
-from tests.compatibility.freeze import RELEASES
+from tests.compatibility.releases import RELEASES
 from tests.support.spec_messages import CALM, GATEWAY, send_latencies
 from tests.support.timelines import journal_of, rows_of
 
