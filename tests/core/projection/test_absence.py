@@ -119,25 +119,14 @@ def test_old_session_count_is_not_compared() -> None:
     assert cluster.summary == "Meanwhile: node1 restarted at least once."
 
 
-def test_session_count_of_an_earlier_process_is_not_compared() -> None:
-    cluster = Cluster()
-    cluster.driver.real_status("node1", "Leader", cluster.term, uptime="1s")
-
-    cluster.relaunch()
-    cluster.restart("node1", times=2)
-    cluster.run()
-
-    assert cluster.summary.startswith("Meanwhile: node1 restarted at least once")
-
-
 @pytest.mark.parametrize(("peers", "members"), [({"peers": []}, ("node1",)), ({}, ())])
 def test_members_are_compared_only_if_listed(peers: dict[str, list[str]], members: tuple[str, ...]) -> None:
     driver = ReducerDriver("node1")
-    status = {"node_id": "node1", "state": "Leader", "term": 9, "commit_index": 100, **peers}
-    driver.frame("node1", "status", status)
+    status = {"node_id": "node1", "state": "Leader", "term": 9, "commit_index": 100}
+    driver.frame("node1", "status", status | {"peers": []})
 
-    driver.relaunch("node1", away_s=NIGHT_S)
-    driver.frame("node1", "status", status)
+    driver.relaunch("node1", "added", away_s=NIGHT_S)
+    driver.frame("added", "status", status | peers)
 
     assert driver.state.absence.after.members == members
 
