@@ -20,6 +20,7 @@ from helios_desktop.qt.navigation.navigator import Navigator
 from helios_desktop.qt.navigation.view_context import ViewContext
 from helios_desktop.qt.style.theme import DARK
 from helios_system.tasks import Tasks
+from tests.support.captured_cluster import FakeGoCluster
 from tests.support.fakes import FakeCluster
 from tests.support.qt import user
 from tests.support.qt.fakes import show
@@ -155,6 +156,28 @@ def test_old_thresholds_migrate(qtbot: QtBot, view: ViewContext, settings: QSett
         "raft1:8443": {"lag": Threshold(above=10, notify=False)},
     }
     assert remaining == {"raft1:8443 + 2": {"latency": 30}}  # its statistic is known once that cluster is shown
+
+
+@pytest.mark.parametrize(("has_rest", "rpc"), [(True, "append_entries"), (False, "all RPCs")])
+def test_old_latency_threshold_waits_for_the_lasting_rpc_type(
+    qtbot: QtBot, view: ViewContext, settings: QSettings, stored: LiveSettings, has_rest: bool, rpc: str
+) -> None:
+    """A Go gateway's status has only the mix of all RPC types, and arrives before its first REST response."""
+    settings.setValue("graphs", json.dumps({"thresholds": {"prod": {"latency": 20}}}))
+    cluster = FakeGoCluster()
+    cluster.fake.monitor.config = replace(cluster.fake.monitor.config, saved_id="prod")
+    if not has_rest:
+        cluster.answer = lambda _node, _call: None
+    cluster.open()
+    cluster.status("node-3")
+    cluster.fake.tick()
+    show(view, cluster.fake.monitor)
+    assert launch(qtbot, view, settings) == {"prod": {"latency": 20}}
+
+    cluster.run(40)
+
+    assert launch(qtbot, view, settings) is None
+    assert stored.current.alerts.thresholds == {"prod": {f"latency:{rpc}:p99": Threshold(above=20, notify=False)}}
 
 
 def test_old_threshold_outlasts_failed_write(
