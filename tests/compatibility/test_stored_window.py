@@ -32,9 +32,10 @@ async def window(qapp: QApplication, app_home: Path) -> AsyncIterator[MainWindow
 
 async def test_layout_is_restored(window: MainWindow) -> None:
     panels = window.panels
+    graphs_px, timeline_px = panels.splitter.sizes()
 
     assert window.size() == QSize(1400, 900)
-    assert panels.splitter.sizes()[0] == 300
+    assert graphs_px / (graphs_px + timeline_px) == pytest.approx(0.4, abs=0.03)
     assert panels.side.column.width() == 499
     assert panels.timeline.header.tabs.shows_messages
 

@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from unittest.mock import patch
 
 import msgspec
 from msgspec import Struct
@@ -19,10 +20,11 @@ from helios_desktop.core.monitor.journaling import journal_of, notification_log_
 from helios_desktop.core.sources.poll_rate import Throttle
 from helios_desktop.service.recorder.nats.connection_config import NatsConfig
 from helios_desktop.service.recorder.nats.coordinator import Coordinator
+from helios_desktop.service.recorder.nats.recordings import Upload
 from tests.compatibility.formats.clusters import RECORDED
 from tests.compatibility.formats.histories import FIRST_RUN_S, HOUR_S, NEXT_RUN_S
 from tests.support.nats.processes import NatsServer
-from tests.support.waiting import until
+from tests.support.waiting import DEADLINE_S, until
 
 
 class NatsDump(Struct):
@@ -35,7 +37,7 @@ class NatsDump(Struct):
 @asynccontextmanager
 async def empty_nats() -> AsyncIterator[Coordinator]:
     """Start a NATS server, and yield a coordinator that is connected to it but monitors nothing."""
-    with TemporaryDirectory() as folder:
+    with TemporaryDirectory() as folder, patch("helios_desktop.service.recorder.nats.client.REQUEST_S", DEADLINE_S):
         server = NatsServer(Path(folder))
         nats_config = NatsConfig((f"nats://127.0.0.1:{server.port}",))
         coordinator = Coordinator(nats_config, [RECORDED], SettingsFile(), "", Throttle())
@@ -56,9 +58,12 @@ async def write_shared_data(home: Path) -> None:
         await coordinator.alerts.repair()
         notifier = Notifier(AlertSettings, notification_log_of(RECORDED, journal_folder()))
         async with cluster.shared_alerts.sharing(notifier):
-            await until(lambda: cluster.shared_alerts.is_stored)
+            await until(lambda: not cluster.shared_alerts.is_loading)
+            assert cluster.shared_alerts.is_stored
+
+        journal = journal_of(RECORDED, journal_folder())
         for hour in range(FIRST_RUN_S // HOUR_S, NEXT_RUN_S // HOUR_S):
-            await coordinator.recordings.store(cluster.key, journal_of(RECORDED, journal_folder()), hour)
+            assert await coordinator.recordings.store(cluster.key, journal, hour) is Upload.SENT
 
         dump = await _read_buckets(coordinator)
     (home / "nats.json").write_bytes(msgspec.json.encode(dump))
@@ -81,7 +86,7 @@ async def _read_buckets(coordinator: Coordinator) -> NatsDump:
 async def load_shared_data(home: Path, coordinator: Coordinator) -> None:
     """Put the contents of `nats.json` into the coordinator's server."""
     dump = msgspec.json.decode((home / "nats.json").read_bytes(), type=NatsDump)
-    jetstream = coordinator._nats.connected().jetstream(timeout=60)
+    jetstream = coordinator._nats.jetstream()
     for name, values in dump.values.items():
         bucket = await jetstream.create_key_value(bucket=name)
         for key, value in values.items():

@@ -85,7 +85,7 @@ def _arrange(window: MainWindow) -> None:
     panels = window.panels
     window.resize(1400, 900)
     QApplication.processEvents()
-    panels.splitter.moveSplitter(300, 1)
+    panels.splitter.moveSplitter(round(0.4 * panels.splitter.height()), 1)
     panels.side.splitter.moveSplitter(900, 1)
     panels.timeline.header.tabs.toggle()
 
