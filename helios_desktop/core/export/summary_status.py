@@ -88,8 +88,14 @@ class StatusBuilder:
             yield as_sentence(_leader_text(health), health.leader or "")
 
     def _healthy_since(self, recovery_ns: EpochNs) -> Iterator[str]:
-        # If a fault ended during a gap, the first evidence of health is the data after that gap.
-        since_ns = next((end_ns for start_ns, end_ns in self._gaps if start_ns <= recovery_ns < end_ns), recovery_ns)
+        # If a fault ended during a gap, the first evidence of health is the next status, which a launch precedes.
+        blind_spans = (span for state in self._summary.states for span in state.blind_spans)
+        silences = [(span.since_ns, span.until_ns) for span in blind_spans if span.until_ns is not None]
+        since_ns = recovery_ns
+        for start_ns, end_ns in sorted([*self._gaps, *silences]):
+            if start_ns <= since_ns < end_ns:
+                since_ns = end_ns
+
         gaps_text = self._gaps_after(since_ns)
         caveat = ", as far as observed" if gaps_text else ""
         yield f"Healthy since {self._time(since_ns)}{caveat}; {_leader_text(self._end.health)}."

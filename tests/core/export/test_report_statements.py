@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.model.delivery import delivery_observation
+from helios_desktop.core.recordings.saving import reanalyze
 from helios_desktop.core.text.formatting import plain_numbers
 from tests.replays.sequences.recording import RECORDINGS, read_recording
 from tests.support.deliveries import SENT
@@ -70,6 +71,24 @@ def test_gap_before_the_recovery_is_no_caveat(tmp_path: Path) -> None:
     play(driver, 30)
 
     assert status_of(record(tmp_path / "run.helios", driver.observations)) == "Healthy since 08:01:41; node1 is leader."
+
+
+@pytest.mark.parametrize(("silent_s", "first_status"), [(0, "08:10:05"), (4, "08:10:09"), (60, "08:11:05")])
+def test_healthy_since_the_first_status_after_a_launch(tmp_path: Path, silent_s: int, first_status: str) -> None:
+    driver = ReducerDriver(*THREE)
+    play(driver, 4)
+    driver.frame("node3", "uptime", {"current_uptime": "1h0m0s", "total_sessions": 1})
+    play(driver, 1)
+    first_run = list(driver.observations)
+    driver.relaunch(*THREE, away_s=600)
+    driver.wait(silent_s)
+    play(driver, 1)
+    driver.frame("node3", "uptime", {"current_uptime": "5m0s", "total_sessions": 2})
+    play(driver, 30)
+    runs = record(tmp_path / "runs.helios", first_run, driver.observations[len(first_run) :])
+    reanalyze(runs, tmp_path / "continued.helios", driver.now_ns, lambda _done: None)  # as a launch continues a run
+
+    assert status_of(tmp_path / "continued.helios") == f"Healthy since {first_status}; node1 is leader."
 
 
 def test_recovery_during_a_gap_is_not_dated(tmp_path: Path) -> None:
