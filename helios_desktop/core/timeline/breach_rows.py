@@ -5,8 +5,10 @@ from typing import Final
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import sanitize_line
+from helios_desktop.core.model.event_types import EVENT_TYPES
 from helios_desktop.core.model.threshold import Breach
 from helios_desktop.core.text.formatting import age_text, length_text, minimum_text
+from helios_desktop.core.timeline.breach_evidence import worst_range
 from helios_desktop.core.timeline.fault_rows import END_UNKNOWN
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.timestamps import EpochNs
@@ -113,6 +115,7 @@ def _row(breach: Breach, last_ns: EpochNs, *, is_monitored: bool = False) -> Row
         at_ns=breach.since_ns,
         kind=RowKind.THRESHOLDS,
         type=BREACH_TYPE,
+        severity=EVENT_TYPES[BREACH_TYPE].severity,
         nodes=(breach.node,) if breach.node else (),
         subject=f"{sanitize_line(breach.summary())}.",
         rest=rest,
@@ -122,5 +125,5 @@ def _row(breach: Breach, last_ns: EpochNs, *, is_monitored: bool = False) -> Row
         end_ns=until_ns if breach.is_end_seen else None,
         is_end_missed=is_end_missed,
         breach=breach,
-        focus_ns=None if is_lasting else breach.worst_ns or None,
+        focus_ns=None if is_lasting or not breach.worst_ns else worst_range(breach)[1],  # never before the message
     )

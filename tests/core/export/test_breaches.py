@@ -1,5 +1,6 @@
 """Tests for threshold breaches in summaries and reports."""
 
+import re
 from datetime import UTC
 from pathlib import Path
 
@@ -12,7 +13,7 @@ from helios_desktop.core.text.formatting import plain_numbers
 from helios_desktop.core.timeline.range_summary import summarize_range
 from tests.support.breaches import BreachDriver, one_breach
 from tests.support.reducer_driver import NS
-from tests.support.reports import read_page, record
+from tests.support.reports import Element, read_page, record
 from tests.support.spec_messages import GATEWAY, send_latency
 from tests.support.timelines import build_live_timeline
 
@@ -48,10 +49,29 @@ def test_spike_outranks_breach() -> None:
     assert lines[-1].endswith("Latency above 20 ms: peak 37 ms, for 15 s.")
 
 
+@pytest.mark.slow
+def test_elections_do_not_crowd_out_a_breach() -> None:
+    driver = one_breach()
+    send_latency(driver, 900)
+    for term in range(6, 12):
+        driver.data |= {"term": term}
+        driver.run(10)
+
+    text = summary_of(driver)
+
+    assert "Latency above 20 ms: peak 37 ms, for 15 s." in text
+    assert text.endswith("and 3 more, including 2 elections")
+
+
 def report_of(driver: BreachDriver, folder: Path) -> str:
     recording = record(folder / "a.helios", driver.observations)
     write_report(folder / "a.html", recording, zone=UTC, progress=lambda _share: None)
     return (folder / "a.html").read_text(encoding="utf-8")
+
+
+def edges_of(bar: Element) -> tuple[float, float]:
+    left, width = map(float, re.findall(r"([\d.]+)%", bar.attributes["style"]))
+    return left, left + width
 
 
 @pytest.mark.slow
@@ -64,6 +84,20 @@ def test_report_marks_only_breached_graph(tmp_path: Path) -> None:
     assert len(latency.all(class_="tint")) == 1
     assert commits.all(class_="tint") == commits.all(class_="threshold") == []
     assert "avg_value_ms&#34;: 37" in html
+
+
+@pytest.mark.slow
+def test_report_does_not_shade_time_without_data(tmp_path: Path) -> None:
+    driver = BreachDriver()
+    driver.exceed(25, 30)
+    driver.relaunch(GATEWAY)
+    driver.exceed(37)
+    driver.recover()
+
+    latency = read_page(report_of(driver, tmp_path)).all(class_="graph")[0]
+
+    before, after = map(edges_of, latency.all(class_="tint"))
+    assert (before[1], after[0]) == pytest.approx(edges_of(latency.one(class_="hatch")), abs=0.02)
 
 
 @pytest.mark.slow

@@ -7,13 +7,16 @@ import pytest
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.event_json import row_record
+from helios_desktop.core.graphs.query import SAME_TIME_NS
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.threshold import Breach, Threshold
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.timeline.breach_rows import BreachRowBuilder
 from helios_desktop.core.timeline.change_text import describe_change
+from helios_desktop.core.timeline.historical_health import historical_health
 from helios_desktop.core.timeline.row import Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 from helios_protocol.timestamps import format_timestamp
@@ -38,7 +41,7 @@ def test_breach_is_one_row_with_its_worst_message(tmp_path: Path) -> None:
         for timeline in (recorded, build_live_timeline(observations, every=10)):
             ((row, event),) = timeline.with_events(THRESHOLDS)
             assert row.text == "Latency above 20 ms: peak 37 ms."
-            assert (row.end_ns, row.focus_ns) == (row.at_ns + 15 * NS, row.at_ns + 10 * NS)
+            assert (row.end_ns, row.focus_ns) == (row.at_ns + 15 * NS, row.at_ns + 10 * NS + SAME_TIME_NS)
             assert ['"avg_value_ms": 37' in message.text for message in event.evidence] == [True]
             assert [listed for listed in rows_of(timeline) if "Latency" in listed.text] == [row]
             assert (timeline.counts(EventFilter())[RowKind.FAULTS], timeline.incidents()) == (0, [])
@@ -53,6 +56,30 @@ def test_json_keys() -> None:
     assert [message["type"] for message in json["evidence"]] == ["latency"]
     expected = {"graph": LATENCY_KEY, "above": 20, "below": None, "worst": 37, "until": format_timestamp(row.end_ns)}
     assert json["data"].items() >= expected.items()
+
+
+def test_row_and_event_are_warnings_like_the_alert() -> None:
+    driver = one_breach()
+    (opening,) = (event for event in driver.events if event.type == "threshold_crossed")
+
+    row = only_breach(build_live_timeline(driver.observations, every=100))
+
+    assert row.severity is opening.severity is Severity.WARNING
+
+
+def test_focus_is_not_before_the_worst_message() -> None:
+    """A sample's time is a float, which can be rounded to before the spike that the same message starts."""
+    driver = BreachDriver()
+    driver.calm(3)
+    message_ns = driver.now_ns
+    driver.exceed(900)
+    driver.report(worst_ns=message_ns - 100)
+    driver.recover()
+    timeline = build_live_timeline(driver.observations, every=100)
+
+    past = historical_health(driver.state, only_breach(timeline).focus_ns, timeline.periods(), driver.state)
+
+    assert past.health.headline == "Latency was high"
 
 
 def test_open_breach_is_ongoing_only_while_monitored(tmp_path: Path) -> None:

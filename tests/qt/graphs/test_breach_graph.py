@@ -6,6 +6,7 @@ import pytest
 
 from helios_desktop.core.model.threshold import Breach, Threshold
 from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.timeline.breach_evidence import worst_range
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import NS
@@ -51,7 +52,7 @@ async def test_row_opens_worst_message(window: MainWindow, fake: FakeCluster, tm
 
     window.view.navigator.open_row(row)
 
-    assert window.view.navigator.selected_ns == row.breach.worst_ns
+    assert window.view.navigator.selected_ns == worst_range(row.breach)[1]
     await until(lambda: '"avg_value_ms": 37' in window.panels.inspector.text.toPlainText())
 
 
