@@ -22,6 +22,7 @@ from helios_desktop.core.system.files import WriterLock
 from tests.support.journals import write_journal
 from tests.support.reducer_driver import NS, STOPPED, ReducerDriver, three_node_driver
 from tests.support.scripted_monitor import monitor_of
+from tests.support.spec_messages import GATEWAY, SpecDriver
 
 pytestmark = pytest.mark.slow
 
@@ -150,6 +151,22 @@ async def test_time_without_reports_does_not_lengthen_an_incident(tmp_path: Path
     (record,) = map(json.loads, await show(tmp_path / "a.helios", as_json=True))
     assert record["until"] is None
     assert 20 <= record["duration_s"] < 60
+
+
+async def test_changes_in_a_gap_are_marked_and_have_no_order(tmp_path: Path) -> None:
+    driver = SpecDriver()
+    driver.frame(GATEWAY, "uptime", {"current_uptime": "1h0m0s", "total_sessions": 1})
+    driver.relaunch(GATEWAY, away_s=600)
+    driver.data |= {"peers": ["node2", "node3", "node4"]}
+    driver.frame(GATEWAY, "status", driver.data)
+    driver.frame(GATEWAY, "uptime", {"current_uptime": "5m0s", "total_sessions": 2})
+    driver.run(120)
+    write_journal(tmp_path / "a.helios", driver.observations)
+
+    restart, addition = await show(tmp_path / "a.helios")
+
+    assert restart.endswith(" node1 restarted (while not monitored)")
+    assert addition.endswith("   and node4 was added (while not monitored)")
 
 
 async def test_reanalyze_needs_only_the_observations(observations: list[Observation], tmp_path: Path) -> None:
