@@ -602,6 +602,7 @@ async def test_settings_list_newly_saved_cluster(window: MainWindow, host: FakeH
     choose_action(window.commands["settings.show"])
     dialog = await wait_for_child(window, SettingsDialog)
     (add,) = dialog.rows["alerts", "clusters"].findChildren(QComboBox)
+    assert add.isVisible()
     assert add.findText("prod") > 0
     assert dialog.findChildren(AlertTest)[0].isVisible()
 
