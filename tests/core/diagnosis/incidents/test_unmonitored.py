@@ -66,3 +66,30 @@ def test_moment_on_another_day_has_its_date() -> None:
 
     assert description.period.startswith("1 Jan, 23:00:00")
     assert [description.time_text(mark.at_ns) for mark in description.marks] == ["23:00:00", "2 Jan 08:00:00"]
+
+
+def restarts(*fields: dict[str, bool]) -> Incident:
+    """Return an incident in which node1, node2 and so on restart a minute apart, each with its own `Fault` fields."""
+    incident = restart()
+    faults = []
+    for number, own_fields in enumerate(fields, 1):
+        until_ns = RESTART_NS + number * 60 * NS
+        since_ns = until_ns if own_fields is UNSEEN else until_ns - 9 * NS
+        times = {"since_ns": since_ns, "until_ns": until_ns}
+        faults.append(Fault(cause="stopped", node=f"node{number}", ending=EndReason.RESTARTED, **times, **own_fields))
+    return replace(incident, faults=tuple(faults))
+
+
+@pytest.mark.parametrize(
+    ("fields", "sentence"),
+    [
+        ([{}, {}, {}], "node1, node2 and node3 were down, one at a time."),
+        ([UNSEEN, UNSEEN, UNSEEN], "node1, node2 and node3 restarted (while not monitored)."),
+        ([UNSEEN, UNSEEN, {}], "node3 was down (+2 more events)."),
+        ([{}, {}, UNSEEN], "node1 and node2 were down, one at a time (+1 more event)."),
+        ([{}, {"is_begin_seen": False}], "node1 was down (+1 more event)."),
+        ([{"is_end_seen": False}, {}], "node1 was down (+1 more event)."),
+    ],
+)
+def test_rolling_restart_needs_an_observed_order(fields: list[dict[str, bool]], sentence: str) -> None:
+    assert incident_row(restarts(*fields), RETURN_NS).sentence == sentence
