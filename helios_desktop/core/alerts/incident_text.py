@@ -2,8 +2,6 @@
 
 from collections.abc import Iterator, Sequence
 
-from msgspec.structs import replace
-
 from helios_desktop.core.alerts.alert import OutageId, PastOutage
 from helios_desktop.core.alerts.urgency import is_held_back, unalerted_outages
 from helios_desktop.core.cluster.state import ClusterState
@@ -11,7 +9,6 @@ from helios_desktop.core.diagnosis.headline import is_quorum_at_risk
 from helios_desktop.core.diagnosis.incidents.episodes import episode_about, episodes
 from helios_desktop.core.diagnosis.incidents.rows import aside, named_episodes
 from helios_desktop.core.diagnosis.rules.catalog import RULES
-from helios_desktop.core.diagnosis.rules.consensus import commits_stopped
 from helios_desktop.core.diagnosis.rules.rule import Scope
 from helios_desktop.core.model.health import ClusterHealth, Finding, Writes
 from helios_desktop.core.model.incident import Incident
@@ -27,7 +24,7 @@ def describe_open_incident(incident: Incident, state: ClusterState) -> tuple[str
     health = state.health
     named, _other_count = named_episodes(incident)
     current = [episode for episode in named if episode.is_ongoing] or named[:1]
-    story = [_without_outlasted_pauses(episode.incident) for episode in current]
+    story = [episode.incident for episode in current]
     doubt = _doubt_about_writes(incident, health)
     writes = _writes_text(incident, health, doubt)
 
@@ -43,13 +40,6 @@ def describe_open_incident(incident: Incident, state: ClusterState) -> tuple[str
     if has_lost_member and doubt is None and is_quorum_at_risk(health.votes, health.members.values(), health.writes):
         sentences.append("One more failure may stop writes.")
     return " ".join(filter(None, sentences)), tuple(_past_outages(incident, story))
-
-
-def _without_outlasted_pauses(episode: Incident) -> Incident:
-    """Drop the possible pauses of an ongoing stall, since "for up to 10 s" would suggest that it is over."""
-    if episode.cause != commits_stopped.RULE.name or episode.over_ns is not None:
-        return episode
-    return replace(episode, outages=tuple(outage for outage in episode.outages if outage.is_harmful))
 
 
 def _past_outages(incident: Incident, story: Sequence[Incident]) -> Iterator[PastOutage]:

@@ -3,6 +3,7 @@
 import pytest
 
 from helios_desktop.core.diagnosis.incidents.grouping import LONG_RUNNING_NS
+from helios_desktop.core.diagnosis.incidents.rows import incident_row
 from helios_desktop.core.model.observation import Cause
 from helios_protocol.timestamps import NS
 from tests.core.diagnosis.health.spec_cluster import FIVE, FakeSpecCluster, address_of
@@ -144,6 +145,19 @@ def test_stall_that_outlasts_an_election_has_no_upper_limit() -> None:
 
     assert cluster.state.open_incidents[0].outages
     assert texts(cluster) == [("warning", f"Commits have stopped. {STALL}")]
+
+
+def test_ended_stall_is_not_limited_by_an_earlier_election() -> None:
+    cluster = FakeSpecCluster()
+    cluster.writes = 0
+    cluster.elect("node2", 2)
+    cluster.run(60)
+    assert cluster.state.open_incidents[0].outages
+
+    cluster.writes = 50
+    cluster.run(10)
+
+    assert incident_row(cluster.state.open_incidents[0], cluster.now_ns).sentence == "Commits paused."
 
 
 def test_outage_after_a_stall_alerts() -> None:
