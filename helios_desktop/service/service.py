@@ -31,7 +31,7 @@ from helios_gateway.admission.certificates import CertificateError, Certificates
 from helios_gateway.admission.connections import Port, PortError
 from helios_gateway.admission.metrics_token import MetricsTokenError, read_metrics_token
 from helios_gateway.gateway import Gateway, GatewayOptions, SourceError, Workload
-from helios_protocol.endpoints import CLUSTER_PREFIX
+from helios_protocol.endpoints import cluster_path
 from helios_system.compat import IS_WINDOWS
 from helios_system.tasks import run_until_first_completed
 
@@ -353,10 +353,17 @@ async def _serve(
             _print_status(config, f"serving {node} at {url}" if node else f"open {url} in a browser")
         if len(gateway.ports) == 1:
             user = "admin" if accounts.is_demo() else "NAME"
-            path = f"{CLUSTER_PREFIX}/CLUSTER" if len(workload.clusters) > 1 else ""
-            _print_status(config, f"to see the whole cluster in the app, run: helios-desktop {url}{path} --user {user}")
+            _print_status(config, app_hint(url, list(workload.clusters), user))
 
     return await service.run(announce)
+
+
+def app_hint(url: str, cluster_names: Sequence[str], user: str) -> str:
+    """Return the startup line with the command that opens the gateway's first cluster in the app."""
+    if len(cluster_names) == 1:
+        return f"to see the whole cluster in the app, run: helios-desktop {url} --user {user}"
+    name = cluster_names[0]
+    return f"to see a cluster such as {name} in the app, run: helios-desktop {url}{cluster_path(name)} --user {user}"
 
 
 async def _open_workload(config: Config, secrets: Mapping[str, str], access: SourceOptions) -> Workload:

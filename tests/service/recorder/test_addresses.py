@@ -10,6 +10,7 @@ from helios_desktop import api
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.recordings.saving import save
+from helios_desktop.service.service import app_hint
 from helios_gateway.gateway import Gateway
 from helios_protocol.endpoints import RecordingResult
 from tests.support.command_line import run
@@ -54,6 +55,15 @@ async def test_api_needs_cluster_name(recorder: Gateway) -> None:
             pass
     async with api.connect(f"{url}/clusters/eu%2Fbill%20ing", username="admin", password="admin123") as cluster:
         assert cluster.name == "eu/bill ing"
+
+
+@pytest.mark.parametrize(
+    ("names", "path"), [(["orders"], ""), (["eu/bill ing", "orders"], "/clusters/eu%2Fbill%20ing")]
+)
+def test_startup_hint_has_a_real_address(names: list[str], path: str) -> None:
+    hint = app_hint("http://localhost:8080", names, "admin")
+
+    assert hint.endswith(f"run: helios-desktop http://localhost:8080{path} --user admin")
 
 
 @pytest.mark.slow
