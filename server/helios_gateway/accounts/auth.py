@@ -264,6 +264,11 @@ class AuthService:
             return None
         return TokenClaims(session.account.username, session.account.role, claims.sid)
 
+    def has_expired(self, token: str) -> bool:
+        """Return whether an access token is authentic and its session still exists, but the token has expired."""
+        claims = self._claims(token)
+        return claims is not None and claims.sid in self._sessions and claims.exp <= self._now_s()
+
     def session_state(self, sid: str) -> SessionState:
         """Return whether a login session is alive, expired or revoked. An unknown session ID counts as revoked.
 

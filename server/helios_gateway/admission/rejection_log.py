@@ -45,6 +45,10 @@ class RejectionLog:
         self.metrics.refused[reason] += 1
         self._log_throttled(f"refused {reason}", client_label, message)
 
+    def count_expired_token(self) -> None:
+        """Count a request whose token has expired. It is not logged, because clients then renew the token."""
+        self.metrics.refused["token"] += 1
+
     def count_abuse(self, reason: AbuseReason, client_label: str, message: str) -> None:
         """Count and log a limit violation on an open socket.
 

@@ -4,10 +4,12 @@ import logging
 
 import pytest
 
+from helios_gateway.accounts.auth import TokenLifetimes
 from helios_gateway.admission import rejection_log
 from helios_gateway.admission.limits import Limits, MessageLimits
 from helios_gateway.admission.rejection_log import RejectionLog
 from helios_gateway.metrics.counters import Metrics
+from helios_protocol.timestamps import NS
 from tests.gateway.seconds_clock import SecondsClock
 from tests.support.gateway import RunningGateway
 
@@ -45,6 +47,20 @@ async def test_auth_warnings_omit_credentials(
         "127.0.0.1: a login was refused: wrong username or password, or account disabled",
         "127.0.0.1: a request has no valid token",
     ]
+
+
+async def test_token_renewal_logs_no_warning(served: RunningGateway, caplog: pytest.LogCaptureFixture) -> None:
+    """The web page renews its token only after a request with it has been rejected."""
+    served.clock.now_ns += int(TokenLifetimes().life_s + 1) * NS
+
+    status, _text = await served.ask("GET", "/api/clusters", headers=served.headers)
+    assert status == 401
+    assert served.gateway.metrics.refused["token"] == 1
+    assert "no valid token" not in caplog.text
+
+    await served.ask("POST", "/api/auth/logout", headers={"Authorization": f"Bearer {served.refresh_token}"})
+    await served.ask("GET", "/api/clusters", headers=served.headers)
+    assert "no valid token" in caplog.text
 
 
 def test_flooding_client_gets_one_error_per_second() -> None:
