@@ -30,7 +30,8 @@ TimeText = Callable[[EpochNs], str]
 def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns: EpochNs | None = None) -> list[Step]:
     """Return all troubleshooting steps for an incident's most important fault, then the first step per other cause.
 
-    Commands are for a POSIX shell. A command is omitted if one of its arguments is unknown or not safe for a shell.
+    The steps also cover the voters of other incidents that were missing during its outages. Commands are for a POSIX
+    shell. A command is omitted if one of its arguments is unknown or not safe for a shell.
 
     Args:
         incident: An open or a closed incident.
@@ -38,7 +39,8 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
         time_text: The timestamp formatter.
         over_ns: The time at which the incident ended or was last observed, or None if it is ongoing.
     """
-    faults = sorted(incident.faults, key=lambda fault: fault.weight, reverse=True)
+    faults = (*sorted(incident.faults, key=lambda fault: fault.weight, reverse=True), *incident.other_losses)
+    incident = replace(incident, faults=(*incident.faults, *incident.other_losses))
     by_cause: dict[str, list[Step]] = {}
     for fault in faults:
         if fault.cause in by_cause:
@@ -170,7 +172,8 @@ def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
         state.open_incidents, key=lambda incident: RULES[incident.cause].rank if incident.cause in RULES else 0
     )
     for incident in incidents:
-        incident_steps = steps(incident, state, time_text, incident.back_ns)
+        own_part = replace(incident, other_losses=())  # those have their own incidents
+        incident_steps = steps(own_part, state, time_text, incident.back_ns)
         advice += incident_steps[:1] if len(incidents) > 1 else incident_steps
 
     return list(dict.fromkeys(advice))[:MAX_STEPS]
