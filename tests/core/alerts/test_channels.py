@@ -58,7 +58,7 @@ def test_json_has_a_text_for_chats_and_structured_fields() -> None:
         "until": None,
     }
     resolved_record = notification_record(replace(RESOLVED, environment=""))
-    assert resolved_record["text"] == "Resolved: prod-eu: No leader. It lasted 3 min 5 s."
+    assert resolved_record["text"] == "Resolved: prod-eu: No leader. Total duration: 3 min 5 s."
     assert resolved_record["status"] == "resolved"
     assert resolved_record["until"] == "2026-12-23T21:23:05.000000000Z"
 
