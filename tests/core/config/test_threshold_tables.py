@@ -128,6 +128,16 @@ def test_any_layout_can_be_edited(file: SettingsFile, text: str) -> None:
     assert file.read()[1] == ()
 
 
+@pytest.mark.parametrize("text", ["alerts = { sound = true }\n", "[alerts]\nsound = true\nthresholds = {}\n"])
+def test_first_threshold_in_inline_table(file: SettingsFile, text: str) -> None:
+    file.path.write_text(text, encoding="utf-8")
+
+    file.add_threshold(PROD, "lag", LAG)
+
+    assert thresholds(file) == {"lag": LAG}
+    assert file.read()[0].alerts.sound
+
+
 def test_stored_format(file: SettingsFile) -> None:
     file.put_threshold(PROD, "latency:append_entries:avg", Threshold(above=50.0, for_s=5))
     file.put(("alerts", "sound"), True)
