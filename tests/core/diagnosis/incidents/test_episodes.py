@@ -54,4 +54,5 @@ def test_impact_does_not_give_a_fault_the_unknown_time_of_the_others() -> None:
 
     impact = impact_of(episode, FakeSpecCluster().state, UTC, 14 * NS, is_lasting=False)
 
-    assert (impact.sentence, impact.more) == ("Write status partly unknown.", "No outage was seen.")
+    assert impact.sentence == "Write status partly unknown."
+    assert impact.more == "Writes were confirmed for only part of the incident."
