@@ -39,8 +39,11 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
         time_text: The timestamp formatter.
         over_ns: The time at which the incident ended or was last observed, or None if it is ongoing.
     """
-    faults = (*sorted(incident.faults, key=lambda fault: fault.weight, reverse=True), *incident.other_losses)
-    incident = replace(incident, faults=(*incident.faults, *incident.other_losses))
+    losses = incident.other_losses
+    if all(fault.until_ns for fault in incident.faults):  # a voter that is still out is reviewed along with these
+        losses = tuple(replace(loss, until_ns=loss.until_ns or over_ns) for loss in losses)
+    faults = (*sorted(incident.faults, key=lambda fault: fault.weight, reverse=True), *losses)
+    incident = replace(incident, faults=(*incident.faults, *losses))
     by_cause: dict[str, list[Step]] = {}
     for fault in faults:
         if fault.cause in by_cause:
