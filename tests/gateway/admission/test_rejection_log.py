@@ -47,6 +47,7 @@ async def test_auth_warnings_omit_credentials(
         "127.0.0.1: a login was refused: wrong username or password, or account disabled",
         "127.0.0.1: a request has no valid token",
     ]
+    assert served.gateway.metrics.refused["token"] == 3
 
 
 async def test_token_renewal_logs_no_warning(served: RunningGateway, caplog: pytest.LogCaptureFixture) -> None:

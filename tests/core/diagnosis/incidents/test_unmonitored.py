@@ -93,3 +93,18 @@ def restarts(*fields: dict[str, bool]) -> Incident:
 )
 def test_rolling_restart_needs_an_observed_order(fields: list[dict[str, bool]], sentence: str) -> None:
     assert incident_row(restarts(*fields), RETURN_NS).sentence == sentence
+
+
+def test_one_overlap_is_no_rolling_restart() -> None:
+    incident = restarts({}, {}, {})
+    first, second, third = incident.faults
+    incident = replace(incident, faults=(first, replace(second, until_ns=third.until_ns), third))
+
+    assert "one at a time" not in incident_row(incident, RETURN_NS).sentence
+
+
+def test_watched_downtime_is_not_called_a_mere_restart() -> None:
+    incident = restarts(UNSEEN, {})
+    incident = replace(incident, faults=tuple(replace(fault, node="node1") for fault in incident.faults))
+
+    assert incident_row(incident, RETURN_NS).sentence == "node1 was down."
