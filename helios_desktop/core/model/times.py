@@ -1,6 +1,8 @@
 """Types for time ranges and uncertain timestamps."""
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
+from operator import itemgetter
 from typing import NamedTuple, TypeAlias
 
 from helios_desktop.core.text.formatting import total_length_text
@@ -19,15 +21,16 @@ class TimeBounds(NamedTuple):
     latest: EpochNs
 
 
-def without(period: RangeNs, holes: Iterable[RangeNs]) -> list[RangeNs]:
+def without(period: RangeNs, holes: Sequence[RangeNs]) -> list[RangeNs]:
     """Return the parts of `period` outside `holes`, which are sorted and do not overlap. The last part may be empty."""
     since_ns, until_ns = period
+    first = bisect_right(holes, since_ns, key=itemgetter(1))
+    last = bisect_left(holes, until_ns, key=itemgetter(0))
     parts = []
-    for start_ns, end_ns in holes:
-        if start_ns < until_ns and since_ns < end_ns:
-            if since_ns < start_ns:
-                parts.append((since_ns, start_ns))
-            since_ns = min(end_ns, until_ns)
+    for start_ns, end_ns in holes[first:last]:
+        if since_ns < start_ns:
+            parts.append((since_ns, start_ns))
+        since_ns = min(end_ns, until_ns)
     return [*parts, (since_ns, until_ns)]
 
 
