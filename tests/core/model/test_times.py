@@ -1,3 +1,5 @@
+"""Tests for time ranges."""
+
 from hypothesis import given
 from hypothesis import strategies as st
 
