@@ -30,6 +30,7 @@ from helios_desktop.core.export.exporter import ExportRequest, ExportResult, wri
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.export.progress import Destination
 from helios_desktop.core.journal.files import opened
+from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.system.atomic_file import ExportError, check_writable
@@ -85,6 +86,8 @@ class ExportOptions:
 _MAX_BUFFER_BYTES: Final = 256 * 1024 * 1024
 """Size up to which output for stdout is kept in memory, so that it needs no disk space."""
 _PRINT_CHUNK_SIZE: Final = 1_000_000  # characters
+_OTHER_COMMANDS: Final = {".html": "report", RECORDING_SUFFIX: "trim"}
+"""The commands that write the other formats of the export dialog."""
 _FORMAT_NAMES: Final = {file_format.value: file_format for file_format in Format} | {"jsonl": Format.EVENTS}
 _SOURCE_HELP: Final = (
     "SOURCE is a recording, or the name or address of a cluster with recorded history. "
@@ -141,6 +144,8 @@ def _choose_format(name: str | None, path: Path) -> Format:
         return _FORMAT_NAMES[name]
     formats = {file_format.suffix: file_format for file_format in Format}
     suffix = path.suffix.lower() or Format.EVENTS.suffix
+    if command := _OTHER_COMMANDS.get(suffix):
+        raise click.UsageError(f"export does not write “{path.suffix}” files: use `helios-desktop {command}` instead.")
     if suffix not in formats:
         suffixes = names_text(list(formats), "or")
         raise click.UsageError(f"“{path.suffix}” is not a supported export format: use {suffixes}, or add --format.")
