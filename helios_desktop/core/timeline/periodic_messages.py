@@ -1,7 +1,7 @@
 """List, count and search a journal's periodic messages, which are stored only in chunks and have no index."""
 
 from collections.abc import Iterator
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Final
 
 import numpy as np
@@ -69,7 +69,7 @@ class PeriodicMessages:
         self._is_outdated = True
         self._searches: dict[bool, _Search] = {}  # by `is_by_type`, so that a plain count never discards a search
         self._events = EventCache(_CACHE_BYTES)
-        self._heads = lru_cache(maxsize=256)(self._read_heads)  # enough for a page with one match per chunk
+        self._heads = lru_cache(maxsize=256)(partial(_read_heads, reader))  # enough for a page with one match per chunk
 
     def invalidate_chunks(self) -> None:
         """Invalidate the cached chunk list. Call this after retention has deleted chunks."""
@@ -96,7 +96,7 @@ class PeriodicMessages:
             for number in numbers:
                 event = self._events.get(number)
                 if event is None:
-                    stored_events = stored_events or {stored.id: stored for stored in self._read(chunk)}
+                    stored_events = stored_events or {stored.id: stored for stored in _read(self._reader, chunk)}
                     event = stored_events[number].event() if number in stored_events else None
                     if event is None:
                         continue
@@ -186,7 +186,7 @@ class PeriodicMessages:
         chunk = self._chunks[place]
         count = None
         with self._reader.snapshot():
-            if self._current_header(chunk) == chunk:
+            if _current_header(self._reader, chunk) == chunk:
                 counts = (item for by_type in self._reader.periodic_counts(chunk).values() for item in by_type.items())
                 count = sum(number for name, number in counts if search.conditions.matches_type(name))
 
@@ -196,7 +196,7 @@ class PeriodicMessages:
             self._search_chunk(search, place)
 
     def _search_chunk(self, search: _Search, place: int) -> None:
-        stored_events = self._read(self._chunks[place])
+        stored_events = _read(self._reader, self._chunks[place])
         mask = sum(1 << index for index, stored in enumerate(stored_events) if self._matches(search, stored))
         search.masks[place] = mask
         search.counts[place] = mask.bit_count()
@@ -215,19 +215,22 @@ class PeriodicMessages:
         self._events.put(stored.id, event)
         return True
 
-    def _read_heads(self, chunk: ChunkHeader) -> npt.NDArray[np.int64]:
-        """Return a row with the event number and the time for each periodic message in a chunk."""
-        return np.array([(stored.id, stored.at_ns) for stored in self._read(chunk)], np.int64).reshape(-1, 2)
 
-    def _read(self, chunk: ChunkHeader) -> list[StoredEvent]:
-        with self._reader.snapshot():
-            header = self._current_header(chunk)
-            if header is None:
-                return []
-            events = periodic_events(self._reader.lines(header), header)
-        return [stored for stored in events if stored.id < chunk.end_event]
+def _read_heads(reader: JournalReader, chunk: ChunkHeader) -> npt.NDArray[np.int64]:
+    """Return a row with the event number and the time for each periodic message in a chunk."""
+    return np.array([(stored.id, stored.at_ns) for stored in _read(reader, chunk)], np.int64).reshape(-1, 2)
 
-    def _current_header(self, chunk: ChunkHeader) -> ChunkHeader | None:
-        """Reload a chunk's header, since the chunk may have grown. Return None if it was deleted."""
-        header = self._reader.chunk_from(chunk.first_seq)
-        return header if header is not None and header.first_seq == chunk.first_seq else None
+
+def _read(reader: JournalReader, chunk: ChunkHeader) -> list[StoredEvent]:
+    with reader.snapshot():
+        header = _current_header(reader, chunk)
+        if header is None:
+            return []
+        events = periodic_events(reader.lines(header), header)
+    return [stored for stored in events if stored.id < chunk.end_event]
+
+
+def _current_header(reader: JournalReader, chunk: ChunkHeader) -> ChunkHeader | None:
+    """Reload a chunk's header, since the chunk may have grown. Return None if it was deleted."""
+    header = reader.chunk_from(chunk.first_seq)
+    return header if header is not None and header.first_seq == chunk.first_seq else None

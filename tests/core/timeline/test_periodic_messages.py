@@ -1,5 +1,7 @@
 """Tests that a search of the periodic messages proceeds in steps, and repeats no work."""
 
+import gc
+import weakref
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -53,6 +55,22 @@ def test_first_page_does_not_wait_for_search(reader: CountingReader) -> None:
     assert numbers_of(rows) == [59, 5]
     assert len(set(reader.read_chunks)) <= CHUNKS_PER_PAGE
     assert not timeline.is_searched(QUERY)
+
+
+def test_discarded_timeline_frees_its_caches_without_garbage_collection(
+    reader: CountingReader, request: pytest.FixtureRequest
+) -> None:
+    """The window discards a timeline on each switch of clusters, and full collections can be hours apart."""
+    request.addfinalizer(gc.enable if gc.isenabled() else gc.disable)
+    gc.disable()
+    timeline = read_timeline(reader)
+    assert timeline.newest(QUERY, 100)
+    assert timeline.newest(Query(), 100)
+    owners = [weakref.ref(owner) for owner in (timeline, timeline._index, timeline._periodic)]
+
+    del timeline
+
+    assert [owner() for owner in owners] == [None, None, None]
 
 
 def test_refresh_decodes_no_chunk_twice(reader: CountingReader) -> None:
