@@ -73,6 +73,13 @@ def test_discarded_timeline_frees_its_caches_without_garbage_collection(
     assert [owner() for owner in owners] == [None, None, None]
 
 
+def test_timeline_caches_rows_for_few_filters(reader: CountingReader) -> None:
+    timeline = read_timeline(reader)
+    for number in range(30):
+        timeline.newest(Query(filter=EventFilter(text=f"word{number}")), 100)
+    assert 0 < len(timeline._selections) < 10
+
+
 def test_refresh_decodes_no_chunk_twice(reader: CountingReader) -> None:
     timeline = read_timeline(reader)
     while not timeline.is_searched(QUERY):
