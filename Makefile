@@ -1,7 +1,5 @@
 # Development tasks. Each target creates or updates .venv as needed. Run `make` to list the targets.
 .PHONY: help demo cluster fleet server test check lint coverage docs bench package lock clean
-PYTHON ?= python3
-export PYTHON
 VENV = .venv
 BIN = $(VENV)/bin
 # The tests start the application hundreds of times, so always cache bytecode, regardless of the shell's setting.
@@ -74,8 +72,9 @@ package: ## build wheel, archive, .deb and .rpm in dist/
 # uv.lock and pylock.toml would contain the package index's URL. helios_packaging/lock.py reads the "# via" comments.
 UPGRADE = --upgrade
 lock: ## update the locked versions of all packages; UPGRADE= keeps existing pins where possible
-	PYTHONPATH=packaging $(PYTHON) -m helios_packaging.installers pip compile $(UPGRADE) --quiet --universal --generate-hashes \
-		--python-version 3.11 --custom-compile-command "make lock" \
+	python=$$(packaging/find-python.sh) && \
+	PYTHONPATH=packaging "$$python" -m helios_packaging.installers pip compile $(UPGRADE) --quiet --universal --generate-hashes \
+		--python-version $$(cat .python-version) --custom-compile-command "make lock" \
 		--all-extras --group build --group package --group setup pyproject.toml -o requirements.lock
 
 clean: ## delete .venv and all build output

@@ -1,13 +1,16 @@
 #!/bin/sh
-# Print the oldest Python on PATH that matches one of the given versions (default: all supported versions) and can
-# create virtual environments. Prints nothing if there is none.
+# Print the command for a Python of one of the given versions (default: all supported ones). Only $PYTHON is tried if it
+# is set. Fail in one line if there is none.
 set -eu
-[ $# -gt 0 ] || set -- 3.11 3.12 3.13 3.14 3.15
-IFS=:
-for folder in $PATH; do
-    for python in "$folder"/python3 "$folder"/python3.??; do
-        "$python" -c 'import ensurepip, platform, sys
-if "%d.%d" % sys.version_info[:2] in sys.argv[1:] and sys.prefix == sys.base_prefix:
-    print(platform.python_version(), sys.executable)' "$@" 2>/dev/null || true
+[ $# -gt 0 ] || set -- 3.15 3.14
+for name in 3 "$@"; do
+    python=${PYTHON:-python$name}
+    for version in "$@"; do
+        case $("$python" --version 2>/dev/null) in
+            "Python $version."*) echo "$python"; exit ;;
+        esac
     done
-done | sort -V | head -n 1 | cut -d ' ' -f 2-
+done
+found=$("${PYTHON:-python3}" --version 2>/dev/null) || found="no Python"
+echo "Helios Desktop needs Python $1${2:+ or $2}; found $found. Install it, for example with \`uv python install $1\`, or specify its path: make PYTHON=/path/to/python$1" >&2
+exit 1

@@ -12,17 +12,19 @@ fail() { echo "$1" >&2; exit 1; }
 step() { doing=$1; echo "$1 …"; }
 quietly() { "$@" >>"$log" 2>&1 || fail "$doing: $(tail -n 1 "$log") (details in $log)"; }
 
-PYTHONPATH=packaging "${PYTHON:-python3}" -m helios_packaging.system_check package >/dev/null
+read -r python_version <.python-version
+PYTHON=$(packaging/find-python.sh "$python_version")
+PYTHONPATH=packaging "$PYTHON" -m helios_packaging.system_check package >/dev/null
 
 # Use a separate environment to keep test dependencies out of the packages. Byte-compiling is left to PyInstaller.
-locked() { PYTHONPATH=packaging "${PYTHON:-python3}" -m helios_packaging.lock "$@" etcd nats uvloop build package; }
+locked() { PYTHONPATH=packaging "$PYTHON" -m helios_packaging.lock "$@" etcd nats uvloop build package; }
 locked >"$work/requirements.txt"
 stamp=$work/venv/.locked
 wanted=$(cksum <"$work/requirements.txt")
 if [ "$(cat "$stamp" 2>/dev/null)" != "$wanted" ]; then
     step "Setting up $work/venv"
     rm -rf "$work/venv"
-    quietly "${PYTHON:-python3}" -m venv "$work/venv"
+    quietly "$PYTHON" -m venv "$work/venv"
     quietly "$work/venv/bin/python" -m pip install --no-compile --only-binary :all: --require-hashes --no-deps -r "$work/requirements.txt"
     # Remove the Qt plugins for other platforms, and the theme plugin that would pull in much of GTK.
     (
@@ -77,10 +79,10 @@ if command -v micromamba >/dev/null; then
     if [ "$(cat "$cli/.locked" 2>/dev/null)" != "$wanted" ]; then
         rm -rf "$cli"
         quietly micromamba create --yes --prefix "$cli/python" --override-channels --channel conda-forge \
-            python=3.13 pip libstdcxx
+            "python=$python_version" libpython pip libstdcxx
         # PEP 600: pip asks this module which wheels it can install.
         echo 'def manylinux_compatible(major, minor, _machine): return (major, minor) <= (2, 28)' \
-            >"$cli/python/lib/python3.13/site-packages/_manylinux.py"
+            >"$cli/python/lib/python$python_version/site-packages/_manylinux.py"
         locked --no-gui >"$cli/lock"
         quietly "$cli/python/bin/python" -m pip install --no-compile --only-binary :all: --require-hashes --no-deps -r "$cli/lock"
         echo "$wanted" >"$cli/.locked"

@@ -70,8 +70,7 @@ def run(
     # qasync raises an error if Qt quits because the last window was closed.
     app.setQuitOnLastWindowClosed(False)
 
-    # WORKAROUND(qasync 0.28): `qasync.run` installs a policy that gives every thread a Qt loop, which breaks
-    # `asyncio.run` there. Switch to it once it stops doing so and accepts a custom loop class.
+    # `qasync.run` accepts no custom loop class.
     with asyncio.Runner(loop_factory=lambda: new_loop(app)) as runner, gc_in_this_thread():
         return runner.run(_run(main, app, exit_signals))
 

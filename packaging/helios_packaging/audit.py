@@ -38,7 +38,7 @@ def _is_this_checkout(package: Distribution) -> bool:
 
 
 def _has_all_files(package: Distribution) -> bool:
-    # `Distribution.files` omits missing files since Python 3.12.
+    # `Distribution.files` omits missing files.
     rows = csv.reader((package.read_text("RECORD") or "").splitlines())
     names = [row[0] for row in rows if row and not row[0].endswith(".pyc")]
     return bool(names) and all(Path(str(package.locate_file(name))).exists() for name in names)

@@ -5,7 +5,7 @@
 source "$(dirname "$0")/common.sh"
 need micromamba uv
 
-version=3.11
+read -r version <.python-version
 [ -e "$1/python.exe" ] || create_conda_folder "$1" "python=$version"
 uv pip install --quiet --no-deps --python-platform x86_64-pc-windows-msvc --python-version "$version" \
     --build-constraints requirements.lock --target "$1/Lib/site-packages" "${@:2}"

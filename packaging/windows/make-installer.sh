@@ -24,7 +24,8 @@ windows_python() {
 
 step "Python for Windows, with the wheel of $version"
 rm -rf "$python" "$work/files" "$work/wheel"
-PYTHONPATH=packaging "${PYTHON:-python3}" -m helios_packaging.lock etcd nats build package >"$work/requirements.txt"
+host_python=$(packaging/find-python.sh)
+PYTHONPATH=packaging "$host_python" -m helios_packaging.lock etcd nats build package >"$work/requirements.txt"
 quietly uv build --wheel --build-constraints requirements.lock --out-dir "$work/wheel"
 quietly packaging/windows/install-python.sh "$python" --require-hashes -r "$work/requirements.txt"
 quietly packaging/windows/install-python.sh "$python" "$work"/wheel/*.whl

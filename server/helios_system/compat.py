@@ -22,8 +22,7 @@ NO_CONSOLE_WINDOW: Final = 0x0800_0000 if IS_WINDOWS else 0
 def elapsed_ns() -> int:
     """Return monotonic time in nanoseconds, including time spent suspended. Only differences are meaningful.
 
-    `time.monotonic` stops during suspend on Linux and macOS. On Windows before Python 3.13, it only advances every 15.6
-    ms. To measure short durations, use this function or `time.perf_counter` instead.
+    `time.monotonic` stops during suspend on Linux and macOS.
     """
     if sys.platform == "win32":
         now_ns = time.perf_counter_ns()

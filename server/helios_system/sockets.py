@@ -16,7 +16,7 @@ They occur on macOS, Windows and Wine. Linux returns the dead connection instead
 """
 
 
-# WORKAROUND(Python 3.11): on Windows, asyncio shuts a socket down before closing it. That fails after a reset, so it
+# WORKAROUND(Python 3.15): on Windows, asyncio shuts a socket down before closing it. That fails after a reset, so it
 # logs a traceback and leaves the socket open. Remove this class when asyncio ignores that error.
 class _Socket(socket.socket):
     def shutdown(self, how: int, /) -> None:
@@ -31,7 +31,7 @@ def client_socket(address_info: tuple[int, int, int, str, Any]) -> socket.socket
     return _Socket(family, kind, protocol)
 
 
-# WORKAROUND(Python 3.11): on Windows, if a client resets its connection before it is accepted, `create_server` closes
+# WORKAROUND(Python 3.15): on Windows, if a client resets its connection before it is accepted, `create_server` closes
 # the port, and `sock_accept` logs a traceback.
 # Replace this function with `sock_accept` when https://github.com/python/cpython/issues/93821 is fixed.
 async def accept(listener: socket.socket) -> tuple[socket.socket, str]:

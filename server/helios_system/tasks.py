@@ -9,12 +9,11 @@ import asyncio
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import asynccontextmanager
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 FIRST_PAUSE_S: Final = 1.0
 MAX_PAUSE_S: Final = 30.0
 
-T = TypeVar("T")
 
 _log = logging.getLogger(__name__)
 
@@ -29,10 +28,10 @@ def error_name(error: BaseException) -> str:
     return error_name(error.exceptions[0]) if isinstance(error, BaseExceptionGroup) else type(error).__name__
 
 
-async def shielded(future: asyncio.Future[T]) -> T:
+async def shielded[T](future: asyncio.Future[T]) -> T:
     """Await a future without cancelling it if the current task is cancelled.
 
-    Use this instead of `asyncio.shield`. Since Python 3.14, `shield` logs an error if the future fails after the
+    Use this instead of `asyncio.shield`. `shield` logs an error if the future fails after the
     waiting task was cancelled, even if another task handles the exception.
     """
     if not future.done():
@@ -208,11 +207,7 @@ async def keep_running(
     while True:
         started_s = loop.time()
         try:
-            # WORKAROUND(Python 3.12): a task group that fails can leave its task marked as cancelled.
-            # Remove the separate task when Python 3.13 is required.
-            # https://github.com/python/cpython/issues/116720
-            attempt = asyncio.create_task(run(), name=name)
-            await attempt
+            await run()
         except Exception as error:  # noqa: BLE001 - it is reported
             if owner is not None and owner.cancelling():
                 report_error(error, name)

@@ -16,6 +16,9 @@ from helios_system.compat import IS_WINDOWS
 
 QT: Final = "Qt's libraries"
 ROOT_RIGHTS: Final = "root"
+NODE_VERSION: Final = 26
+NODE: Final = f"Node.js {NODE_VERSION}"
+"""Most distributions package an older one, so no install command is suggested."""
 _SERVERS: Final = frozenset({"etcd", "NATS", "Prometheus"})
 """Servers that `packaging/get-servers.sh` downloads."""
 _PACKAGES: Final = {
@@ -100,7 +103,7 @@ def skipped_line(reasons: Iterable[str]) -> str:
     if not missing_names:
         return ""
     names = sorted(missing_names, key=lambda name: (name != QT, name.lower()))
-    programs = [name for name in names if name not in (QT, ROOT_RIGHTS, *_SERVERS)]
+    programs = [name for name in names if name not in (QT, ROOT_RIGHTS, NODE, *_SERVERS)]
     packages = [*missing_libraries().values()] if QT in names else []
     packages += [package_here(_PACKAGES.get(name, (name, name, name))) for name in programs]
     commands = ["packaging/get-servers.sh"] if missing_names & _SERVERS else []

@@ -7,7 +7,6 @@ import asyncio
 from collections import deque
 from collections.abc import Callable
 from contextvars import Context
-from functools import partial
 from typing import Any
 
 import qasync
@@ -15,6 +14,7 @@ from PySide6.QtCore import (
     QAbstractEventDispatcher,
     QCoreApplication,
     QEventLoop,
+    QObject,
     QTimer,
     qInstallMessageHandler,
 )
@@ -27,16 +27,17 @@ def process_events_until(app: QCoreApplication, is_done: Callable[[], bool]) -> 
         app.eventDispatcher().processEvents(QEventLoop.ProcessEventsFlag.WaitForMoreEvents)
 
 
-# WORKAROUND(qasync 0.28): its loop ends with Qt's, even if tasks still run. Remove this when qasync lets them finish.
+# WORKAROUND(qasync 0.29): its loop ends with Qt's, even if tasks still run. Remove this when qasync lets them finish.
 # https://github.com/CabbageDevelopment/qasync/issues/55
-class _Application:
-    """Proxy for the `QCoreApplication` methods that qasync uses.
+class _Application(QObject):
+    """Proxy for the `QCoreApplication` methods that qasync uses, and the parent of its Qt objects.
 
     Qt stops its event loop if the X server exits. This proxy keeps processing events so that the application can finish
     writing its files.
     """
 
     def __init__(self, app: QCoreApplication) -> None:
+        super().__init__()
         self._app = app
         self._is_stopped = False
 
@@ -57,10 +58,10 @@ class _Application:
         return self._app.eventDispatcher()
 
 
-class QtEventLoop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
+class QtEventLoop(qasync.QEventLoop):
     """Patched qasync event loop.
 
-    Uses a single `QTimer` for all ready callbacks instead of one timer each, and adds support for Python 3.14 and 3.15.
+    Uses a single `QTimer` for all ready callbacks instead of one timer each.
     """
 
     def __init__(self, app: QCoreApplication) -> None:
@@ -69,20 +70,22 @@ class QtEventLoop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no typ
         self._ready_timer.timeout.connect(self._run_ready)
         super().__init__(_Application(app))
 
-    def run_forever(self) -> object:
+    def run_forever(self) -> None:
         """Run the loop until `stop` is called, starting with any pending callbacks."""
         self._ready_timer.start(0)
-        return super().run_forever()
+        super().run_forever()
 
     def close(self) -> None:
         """Stop running callbacks and close the loop."""
         self._ready_timer.stop()
         super().close()
 
-    # WORKAROUND(qasync 0.28): it starts a timer per callback, which costs more than most callbacks.
+    # WORKAROUND(qasync 0.29): it starts a timer per callback, which costs more than most callbacks.
     # Remove this queue when qasync has one.
 
-    def call_soon(self, callback: Callable[..., object], *args: Any, context: Context | None = None) -> asyncio.Handle:
+    def call_soon[*Ts](
+        self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
+    ) -> asyncio.Handle:
         """Schedule the callback for the next loop iteration."""
         handle = asyncio.Handle(callback, args, self, context)
         self._ready.append(handle)
@@ -92,8 +95,8 @@ class QtEventLoop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no typ
 
     def _run_ready(self) -> None:
         """Run the ready callbacks. Newly scheduled callbacks wait for the next iteration, after Qt's events."""
-        # Qt may process events while this loop is stopped, or from within a running task. Since Python 3.14, a task
-        # resumed in either case is lost.
+        # Qt may process events while this loop is stopped, or from within a running task. A task resumed in either
+        # case is lost.
         if not self.is_running() or asyncio.current_task(self) is not None:
             return
 
@@ -106,26 +109,12 @@ class QtEventLoop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no typ
         if self._ready and not self._ready_timer.isActive():
             self._ready_timer.start(0)
 
-    def call_later(
+    def call_later(  # type: ignore[override]  # like qasync, it returns no `TimerHandle`
         self, delay: float, callback: Callable[..., object], *args: Any, context: Context | None = None
     ) -> asyncio.Handle:
         """Schedule the callback to run after `delay` seconds. Also used by `call_at`."""
-        # WORKAROUND(qasync 0.28): it rounds the delay down, and calls `asyncio.iscoroutinefunction`, which is
-        # deprecated since Python 3.14. Remove this method when it does neither.
+        # WORKAROUND(qasync 0.29): it rounds the delay down. Remove this method when it rounds up.
         # Qt counts whole milliseconds, and a callback must not run before its deadline.
         delay = delay + 0.001 if delay > 0 else 0.0
         handle: asyncio.Handle = self._add_callback(asyncio.Handle(callback, args, self, context), delay)
         return handle
-
-    # WORKAROUND(qasync 0.28): since Python 3.15, asyncio passes `context` to these two methods.
-    # Remove them when qasync accepts it.
-
-    def _add_reader(self, fd: int, callback: Callable[..., object], *args: Any, context: Context | None = None) -> None:
-        if context is not None:
-            callback = partial(context.run, callback)
-        super()._add_reader(fd, callback, *args)
-
-    def _add_writer(self, fd: int, callback: Callable[..., object], *args: Any, context: Context | None = None) -> None:
-        if context is not None:
-            callback = partial(context.run, callback)
-        super()._add_writer(fd, callback, *args)

@@ -93,11 +93,11 @@ def may_exist(path: Path) -> bool:
     """Return True if the path exists or is inaccessible.
 
     An inaccessible path counts as existing, so that a later attempt to open the file reports the real error.
-    `Path.exists` is unsuitable: since Python 3.14, it returns False for inaccessible paths.
+    `Path.exists` is unsuitable: it returns False for inaccessible paths.
     """
     try:
         path.stat()
-    except (FileNotFoundError, NotADirectoryError, ValueError):  # ValueError: the path contains a null character
+    except FileNotFoundError, NotADirectoryError, ValueError:  # ValueError: the path contains a null character
         return False
     except OSError:
         return True

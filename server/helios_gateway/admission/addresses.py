@@ -12,14 +12,9 @@ def is_loopback(host: str) -> bool:
     if host == "localhost":
         return True
     try:
-        address = ipaddress.ip_address(host)
+        return ipaddress.ip_address(host).is_loopback
     except ValueError:
         return False
-    # WORKAROUND(Python 3.12): an IPv6 socket reports IPv4 clients as mapped addresses, which `is_loopback` ignores.
-    # Remove this when Python 3.13 is required.
-    # https://github.com/python/cpython/issues/117566
-    mapped = address.ipv4_mapped if isinstance(address, ipaddress.IPv6Address) else None
-    return (mapped or address).is_loopback
 
 
 def rate_key(host: str) -> str:

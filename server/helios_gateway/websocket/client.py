@@ -87,8 +87,8 @@ class Client:
 
 
 def _abort(transport: asyncio.Transport) -> None:
-    # WORKAROUND(Python 3.11): asyncio raises AttributeError for some transports that are already closed.
-    # Remove this function when no supported version does.
-    # https://github.com/python/cpython/pull/104474
+    # WORKAROUND(Python 3.14.0): asyncio raises AttributeError for some transports that are already closed.
+    # Remove this function when Python 3.15 is required.
+    # https://github.com/python/cpython/issues/156512
     with suppress(AttributeError):
         transport.abort()

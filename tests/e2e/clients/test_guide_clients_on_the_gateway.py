@@ -120,7 +120,7 @@ async def test_the_javascript_client_works_as_printed(serve_at: object, node: Pa
     script.write_text(from_guide("JavaScript Client", "javascript"))
     async with (
         serve_at(PORT),
-        running(node, "--experimental-websocket", script) as client,
+        running(node, script) as client,
     ):
         lines = await until_printed(client, "Received: status", "Received: latency")
     assert "WebSocket connected\n" in lines
@@ -156,7 +156,7 @@ async def test_both_clients_survive_etcd_leader_kill(
     async with (
         gateway.serving(),
         running(sys.executable, "-u", tmp_path / "guide.py") as python,
-        running(node, "--experimental-websocket", tmp_path / "guide.mjs") as javascript,
+        running(node, tmp_path / "guide.mjs") as javascript,
     ):
         old = await etcd.wait_for_leader()
         await until(lambda: cluster.main_node() == old.name)

@@ -34,9 +34,7 @@ ws.onclose = (event) => console.log(JSON.stringify({types, code: event.code, ext
 async def test_node_client_logs_in_subscribes_pings_and_closes(gateway_url: str, node: Path, tmp_path: Path) -> None:
     script = tmp_path / "client.mjs"
     script.write_text(SCRIPT.replace("process.argv[1]", "process.argv[2]"))
-    process = await asyncio.create_subprocess_exec(
-        node, "--experimental-websocket", script, gateway_url, stdout=asyncio.subprocess.PIPE
-    )
+    process = await asyncio.create_subprocess_exec(node, script, gateway_url, stdout=asyncio.subprocess.PIPE)
     out, _ = await asyncio.wait_for(process.communicate(), 180)
     result = json.loads(out)
     assert result["types"][0] == "status"

@@ -3,7 +3,6 @@
 import asyncio
 import re
 import shutil
-import ssl
 import subprocess
 import time
 from collections.abc import Iterator
@@ -114,15 +113,7 @@ def running(etcd_version: str, tmp_path_factory: pytest.TempPathFactory) -> Iter
 
 @pytest.fixture
 def server(running: Server, monkeypatch: pytest.MonkeyPatch) -> Server:
-    """The running server, with Python 3.13's strict TLS verification enabled on older versions too."""
-    create = ssl.create_default_context
-
-    def create_strict(cafile: str | None = None) -> ssl.SSLContext:
-        context = create(cafile=cafile)
-        context.verify_flags |= ssl.VERIFY_X509_STRICT
-        return context
-
-    monkeypatch.setattr(ssl, "create_default_context", create_strict)
+    """The running server, with a certificate for its address."""
     monkeypatch.chdir(running.folder)
     running.present(ISSUER.issue_cert("127.0.0.1", "localhost"))
     return running

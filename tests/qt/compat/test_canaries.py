@@ -3,7 +3,6 @@
 A failure after a library update is good news: raise the minimum version, then delete the named patch and its canary.
 """
 
-import inspect
 import subprocess
 import sys
 from typing import Any
@@ -54,12 +53,6 @@ def test_qasync_rounds_delay_down() -> None:
     timer = MagicMock()
     qasync._SimpleTimer.add_callback(timer, MagicMock(), delay=0.0019)
     assert timer.startTimer.call_args.args[0] == 1, "remove the rounding in QtEventLoop.call_later"
-
-
-@pytest.mark.parametrize("method", ["_add_reader", "_add_writer"])
-def test_qasync_rejects_context(method: str) -> None:
-    signature = inspect.signature(getattr(qasync.QEventLoop, method))
-    assert "context" not in signature.parameters, f"remove QtEventLoop.{method}"
 
 
 def test_pyqtgraph_hides_layout_method() -> None:

@@ -79,12 +79,3 @@ def test_digits_have_one_width(qapp: QApplication, qtbot: QtBot) -> None:
     qtbot.addWidget(label)
     label.setFont(ui_font())
     assert len({label.fontMetrics().horizontalAdvance(digit * 20) for digit in "0123456789"}) == 1
-
-
-def test_a_label_survives_twenty_thousand_texts(qtbot: QtBot) -> None:
-    # PySide6 6.12.0 on Python 3.11 loses a reference at each call and aborts after some 5 000.
-    label = QLabel()
-    qtbot.addWidget(label)
-    for number in range(20_000):
-        label.setText(str(number))
-    assert label.text() == "19999"

@@ -85,7 +85,7 @@ def open_dialog(
     view = ViewContext(Navigator(), DARK, TimeStyle.UTC, settings)
     show(view, source)
     dialog = ExportDialog(view, strict_tasks(), query, export_ranges(view, query, visible or TimeWindow(AT_NS)))
-    qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
+    qtbot.addWidget(dialog, before_close_func=lambda _dialog: dialog.reject())  # qtbot holds it only weakly
     dialog.open()
     return dialog
 
@@ -635,7 +635,7 @@ async def test_summary_is_about_the_chosen_spike(qtbot: QtBot, tmp_path: Path, n
     lower_spike = next(row for row in rows_of(build_live_timeline(driver.observations)) if row.spike)
     chosen = ExportRange("This latency spike", TimeWindow(), about=(lower_spike.key, lower_spike.at_ns))
     dialog = ExportDialog(view, strict_tasks(), Query(), ([chosen], chosen))
-    qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
+    qtbot.addWidget(dialog, before_close_func=lambda _dialog: dialog.reject())  # qtbot holds it only weakly
     dialog.open()
 
     assert title in await saved_text(dialog, tmp_path / name)
@@ -756,7 +756,7 @@ async def test_selected_rows_option(qtbot: QtBot, monitor: Monitor, tmp_path: Pa
     dialog = ExportDialog(
         view, strict_tasks(), MEMBERSHIP, export_ranges(view, MEMBERSHIP, TimeWindow(), [first, last])
     )
-    qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
+    qtbot.addWidget(dialog, before_close_func=lambda _dialog: dialog.reject())  # qtbot holds it only weakly
     dialog.open()
 
     user.click(dialog.ranges.buttons()[-1])

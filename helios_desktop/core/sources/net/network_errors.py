@@ -130,7 +130,7 @@ def _cause_of_os_error(error: OSError) -> tuple[Cause, str]:
         return Cause.REFUSED, text
     if isinstance(error, TimeoutError) or error.errno == errno.ETIMEDOUT:
         return Cause.TIMEOUT, text
-    # WORKAROUND(Python 3.11): if all addresses of a name fail, asyncio joins the messages and leaves out the error
+    # WORKAROUND(Python 3.15): if all addresses of a name fail, asyncio joins the messages and leaves out the error
     # number. Remove this when the joined error keeps the number.
     # https://github.com/python/cpython/issues/93973
     if error.errno is None and f"[Errno {errno.ECONNREFUSED}]" in text:

@@ -135,9 +135,9 @@ class _Protocol(H2Protocol):
     def abort(self, failure: Failure | None = None) -> None:
         """Abort the connection immediately. A graceful close would wait for the server."""
         self.failure = self.failure or failure
-        # WORKAROUND(Python 3.11.2): aborting a TLS transport that was closed twice fails.
-        # Remove the `is_closing` check when all supported versions handle this.
-        # https://github.com/python/cpython/pull/104474
+        # WORKAROUND(Python 3.14.0): aborting a transport that is already closed can fail.
+        # Remove the `is_closing` check when Python 3.15 is required.
+        # https://github.com/python/cpython/issues/156512
         if self._transport is not None and not self._transport.is_closing():
             self._transport.abort()
 

@@ -115,9 +115,8 @@ class NatsClient(Client):
 @contextlib.contextmanager
 def cancellable() -> Iterator[None]:
     """Ensure that a cancellation of the current task propagates, even if code in the block swallows it."""
-    # WORKAROUND(Python 3.11): `asyncio.wait_for`, which nats-py uses, swallows a cancellation if the result arrives
-    # at the same time. Remove this function when Python 3.12 is required.
-    # https://github.com/python/cpython/issues/86296
+    # WORKAROUND(nats-py 2.17): it swallows a cancellation while it flushes or closes, also after a failed attempt to
+    # connect. Remove this function when it no longer does.
     task = asyncio.current_task()
     before = 0 if task is None else task.cancelling()
     try:
@@ -193,7 +192,7 @@ class NatsConnection:
             async with asyncio.timeout(REQUEST_S):
                 with cancellable():
                     await self.client.close()
-        except (NatsError, OSError):
+        except NatsError, OSError:
             self.client.abort()
 
     async def on_error(self, error: Exception) -> None:

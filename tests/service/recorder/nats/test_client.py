@@ -67,7 +67,7 @@ async def test_shutdown_survives_swallowed_cancellation(
 ) -> None:
     async def connect(_client: Client, *_servers: object, error_cb: ErrorCallback, **_options: object) -> None:
         while True:
-            with suppress(asyncio.CancelledError):  # like `asyncio.wait_for` before Python 3.12
+            with suppress(asyncio.CancelledError):  # as nats-py does while it closes
                 await asyncio.sleep(0)
             await error_cb(ConnectionRefusedError())
 
