@@ -6,7 +6,7 @@ import os
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from typing import Final, TextIO, TypeVar, cast
+from typing import Final, TextIO, cast
 
 import msgspec
 
@@ -21,8 +21,6 @@ from helios_desktop.core.system.terminal import EscapingStream, escaped, unescap
 from helios_desktop.core.system.threads import Progress, run_with_progress
 from helios_desktop.core.text.formatting import plain_numbers, share_text
 from helios_system.streams import BackgroundStream
-
-T = TypeVar("T")
 
 _JOB_ERRORS: Final = (RecordingError, ExportError, PatternError, CancelledError)
 
@@ -146,7 +144,7 @@ class ProgressLine:
             self._stream.flush()
 
 
-async def run_job(work: Callable[[Progress], T], activity: str, *, err: TextIO) -> T:
+async def run_job[T](work: Callable[[Progress], T], activity: str, *, err: TextIO) -> T:
     """Run `work` in a thread and return its result. Ctrl-C and SIGTERM cancel it.
 
     Args:

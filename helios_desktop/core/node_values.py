@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from enum import Enum
 from functools import partial
-from typing import Any, Final, Generic, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from helios_desktop.core.cluster.ingest.staleness import current_latency, last_off_ns, stats_by_rpc
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
@@ -33,8 +33,6 @@ TURNED_OFF: Final = "Turned off"
 _POLLED_VALID_NS: Final = 35 * NS
 """Age after which a polled value, such as uptime, is stale. Covers three of the longest polling intervals."""
 _MINUTE_NS: Final = 60 * NS
-
-T = TypeVar("T")
 
 
 class NodeContext:
@@ -108,7 +106,7 @@ class NodeContext:
 
 
 @dataclass(frozen=True)
-class NodeValue(Generic[T]):
+class NodeValue[T]:
     """The definition of one displayed value.
 
     Attributes:

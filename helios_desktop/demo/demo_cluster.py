@@ -42,7 +42,7 @@ class DemoCluster:
         access: The fault injection client.
     """
 
-    gateway: "EmbeddedGateway"
+    gateway: EmbeddedGateway
     access: DemoAccess
 
     def config(self) -> ClusterConfig:

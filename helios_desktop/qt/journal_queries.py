@@ -4,7 +4,7 @@ import sqlite3
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
@@ -12,7 +12,6 @@ from helios_desktop.core.system.threads import in_thread
 
 RETRY_S: Final = 2.0
 """Delay before another attempt to read a file that could not be read."""
-T = TypeVar("T")
 
 
 class JournalQueries:
@@ -59,7 +58,7 @@ class JournalQueries:
                 reader.close()
 
 
-async def read_journal(path: Path, query: Callable[[JournalReader], T]) -> T | None:
+async def read_journal[T](path: Path, query: Callable[[JournalReader], T]) -> T | None:
     """Run a query in a thread. Cancelling the calling task interrupts the query.
 
     Args:

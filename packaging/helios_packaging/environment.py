@@ -58,7 +58,7 @@ def _unsatisfied(python: Path, pins: Sequence[Pin]) -> set[str]:
 def _output(*command: str | Path) -> str | None:
     try:
         return subprocess.check_output(command, text=True, stderr=subprocess.DEVNULL).strip()  # noqa: S603 - our own commands
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return None
 
 

@@ -1,6 +1,6 @@
 """JSON encoding, and safe decoding of untrusted JSON."""
 
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 
@@ -9,10 +9,8 @@ from helios_protocol.messages import Malformed
 DECODE_ERRORS: Final = (msgspec.MsgspecError, RecursionError, UnicodeError)
 """Exceptions that msgspec raises for invalid input. Extreme nesting (100,000 brackets) raises RecursionError."""
 
-T = TypeVar("T")
 
-
-def decode_as(kind: type[T], raw: str | bytes) -> T | Malformed:
+def decode_as[T](kind: type[T], raw: str | bytes) -> T | Malformed:
     """Decode JSON as the given type, such as a login response. Return `Malformed` if it does not match."""
     try:
         return msgspec.json.decode(raw, type=kind)

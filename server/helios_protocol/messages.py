@@ -322,7 +322,7 @@ class UptimeStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
     mtbf_str: Text | None = None
     first_tracked_time: Text | None = None
 
-    def to_uptime(self) -> "Uptime":
+    def to_uptime(self) -> Uptime:
         """Return an uptime message body that summarises these statistics and includes them in full."""
         total_ms = self.total_uptime_ms
         return Uptime(
@@ -431,7 +431,7 @@ class SnapshotStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
     time_since_last_snapshot: Text | None = None
     snapshots_on_disk: BoundedInt | None = None
 
-    def latest(self) -> "Snapshot":
+    def latest(self) -> Snapshot:
         """Return a `Snapshot` body for the node's latest snapshot, with these statistics attached.
 
         If the node has no snapshot yet, the result's `index` is None.
@@ -507,7 +507,7 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
         """Whether the metric is a histogram or a summary, in which case `value` is its number of observations."""
         return self.type in DISTRIBUTIONS
 
-    def mean(self, before: "Metric | None") -> float | None:
+    def mean(self, before: Metric | None) -> float | None:
         """Return the mean of the metric's latest observations.
 
         If individual values are reported, the last `MEAN_OBSERVATIONS` are averaged. Otherwise, the mean is derived
@@ -585,7 +585,7 @@ class Status(Body, frozen=True, gc=False, omit_defaults=True):
     snapshot: SnapshotStatistics | None = None
     custom_metrics: MetricsTable | None = None
 
-    def flattened(self) -> "Status":
+    def flattened(self) -> Status:
         """Return the status with the Go gateway's nested fields copied to the documented fields (wire.md §3.1)."""
         node = self.node
         if node is None:
@@ -790,7 +790,7 @@ class Unknown(Body, frozen=True, gc=False):
         """Return the message's unvalidated `data`, or None if there is none."""
         try:
             message = msgspec.json.decode(self.raw)
-        except (msgspec.MsgspecError, RecursionError, UnicodeError):
+        except msgspec.MsgspecError, RecursionError, UnicodeError:
             return None
         return message.get("data") if isinstance(message, dict) else None
 

@@ -12,7 +12,7 @@ from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from enum import Enum, auto
 from functools import lru_cache
-from typing import Annotated, Final, TypeAlias
+from typing import Annotated, Final
 
 
 class TimeKind(Enum):
@@ -23,11 +23,12 @@ class TimeKind(Enum):
     OFFSET = auto()
 
 
-EpochNs: TypeAlias = Annotated[int, TimeKind.INSTANT]
+# These and any alias that contains them are plain assignments: a `type` statement hides the kind from `get_args`.
+EpochNs = Annotated[int, TimeKind.INSTANT]
 """A point in time, in nanoseconds since the Unix epoch."""
-DurationNs: TypeAlias = Annotated[int, TimeKind.DURATION]
+DurationNs = Annotated[int, TimeKind.DURATION]
 """A duration in nanoseconds."""
-OffsetNs: TypeAlias = Annotated[int, TimeKind.OFFSET]
+OffsetNs = Annotated[int, TimeKind.OFFSET]
 """A clock offset (remote minus local) in nanoseconds."""
 
 _RFC3339 = re.compile(

@@ -8,12 +8,9 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def call_in_daemon_thread(call: Callable[[], T], name: str) -> Future[T]:
+def call_in_daemon_thread[T](call: Callable[[], T], name: str) -> Future[T]:
     """Start `call` in a new daemon thread. The future gets its result or exception, and cannot be cancelled."""
     running: Future[T] = Future()
     running.set_running_or_notify_cancel()
@@ -30,7 +27,7 @@ def call_in_daemon_thread(call: Callable[[], T], name: str) -> Future[T]:
     return running
 
 
-def when_done(running: Future[T], callback: Callable[[], object]) -> None:
+def when_done[T](running: Future[T], callback: Callable[[], object]) -> None:
     """Run `callback` in the current event loop once the call has ended, unless the loop is closed by then."""
     loop = asyncio.get_running_loop()
 

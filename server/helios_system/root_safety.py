@@ -228,7 +228,7 @@ def _walk(path: Path) -> Iterator[tuple[Path, os.stat_result | None]]:
         part = current.parent if name == ".." else current / name
         try:
             status = part.lstat()
-        except (OSError, ValueError):  # ValueError: the path contains a null character
+        except OSError, ValueError:  # ValueError: the path contains a null character
             status = None
         yield part, status
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from tempfile import NamedTemporaryFile
-from typing import IO, TypeVar
+from typing import IO
 
 import pytest
 
@@ -41,10 +41,11 @@ for line in sys.stdin:
         sys.exit(main())
     print(os.waitstatus_to_exitcode(os.waitpid(process, 0)[1]), flush=True)
 """
-Result = TypeVar("Result")
 
 
-def given_time(run: Callable[[float], Result], is_enough: Callable[[Result], bool], for_s: float = 2.0) -> Result:
+def given_time[Result](
+    run: Callable[[float], Result], is_enough: Callable[[Result], bool], for_s: float = 2.0
+) -> Result:
     """Call `run` with a duration of `for_s`, quadrupling the duration until the result satisfies `is_enough`.
 
     The amount of output that a command produces in a fixed time depends on machine load.

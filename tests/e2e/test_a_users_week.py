@@ -91,7 +91,7 @@ def step(action: Callable[..., Coroutine[Any, Any, None]]) -> Callable[..., None
     """Wrap an async rule to run on the event loop, then reconnect, send more messages and check the invariants."""
 
     @wraps(action)
-    def run(self: "_Week", **arguments: object) -> None:
+    def run(self: _Week, **arguments: object) -> None:
         self.runner.run(action(self, **arguments))
         self.runner.run(self.settle())
         self.check()

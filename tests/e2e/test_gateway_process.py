@@ -62,7 +62,7 @@ class Machine:
         assert result.returncode == 0, result.stderr
 
     @asynccontextmanager
-    async def serving(self, *arguments: str | Path) -> "AsyncIterator[Process]":
+    async def serving(self, *arguments: str | Path) -> AsyncIterator[Process]:
         """Run a gateway on a free port until the test stops it."""
         child = await asyncio.create_subprocess_exec(
             *COMMAND,

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
-from typing import Any, TypeAlias
+from typing import Any
 
 import aiohttp
 
@@ -16,7 +16,7 @@ from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.support.waiting import DEADLINE_S
 
-Socket: TypeAlias = "aiohttp.ClientWebSocketResponse[bool]"
+type Socket = aiohttp.ClientWebSocketResponse[bool]
 
 QUIET_LIMITS = Limits(status_s=3600, latency_s=3600, uptime_s=3600, sweep_s=0.02)
 """Limits with intervals so long that no periodic message is sent during a test."""

@@ -6,10 +6,7 @@ Linux delivers loopback data during the send, so nothing is in flight while the 
 import asyncio
 import selectors
 from collections.abc import Callable
-from typing import Any, TypeVar, TypeVarTuple
-
-T = TypeVar("T")
-Ts = TypeVarTuple("Ts")
+from typing import Any
 
 
 class _SkippingSelector(selectors.DefaultSelector):
@@ -35,7 +32,7 @@ class VirtualTimeLoop(asyncio.SelectorEventLoop):
         """Return the virtual seconds since the loop was created."""
         return self._clock.now_s
 
-    def run_in_executor(self, executor: Any, func: Callable[[*Ts], T], *args: *Ts) -> asyncio.Future[T]:
+    def run_in_executor[*Ts, T](self, executor: Any, func: Callable[[*Ts], T], *args: *Ts) -> asyncio.Future[T]:
         """Run the function on the loop's thread, since the clock would skip ahead while waiting for a worker."""
 
         async def call() -> T:

@@ -168,7 +168,7 @@ def _steps_of(samples: SeriesLike) -> list[_Step]:
     if not len(samples.times_s):
         return []
     columns = (samples.times_s, held_until_s(samples) + SAME_TIME_S, samples.values, follows_gap(samples))
-    return list(map(_Step, *(column.tolist() for column in columns)))
+    return list(map(_Step, *(column.tolist() for column in columns), strict=True))
 
 
 def _is_stale(key: SeriesKey, series: Series, state: ClusterState) -> bool:

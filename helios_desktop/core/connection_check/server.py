@@ -32,7 +32,7 @@ async def check(
     now_ns: Callable[[], EpochNs],
     watch_s: float = WATCH_S,
     status_within_s: float = STATUS_WITHIN_S,
-) -> AsyncGenerator[CheckResult, None]:
+) -> AsyncGenerator[CheckResult]:
     """Test the connection to one server, step by step.
 
     If a step fails, the later ones are skipped. Gateway and network failures are yielded, not raised. A caller

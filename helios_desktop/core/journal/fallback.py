@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from weakref import WeakSet, WeakValueDictionary
 
 from helios_desktop.core.journal.errors import OutdatedReaderError
@@ -24,7 +24,6 @@ from helios_desktop.core.system.files import WAL_SUFFIX
 
 _MIN_FREE_BYTES: Final = 1024 * 1024
 """Free space that is ample for a `-shm` file, which takes 32 KiB per 16 MiB of log."""
-T = TypeVar("T")
 
 
 class FallbackConnection(sqlite3.Connection):
@@ -70,7 +69,7 @@ class FallbackConnection(sqlite3.Connection):
             self._cursors.add(cursor)
             return self.read(lambda: cursor.execute(sql, parameters))
 
-    def read(self, step: Callable[[], T]) -> T:
+    def read[T](self, step: Callable[[], T]) -> T:
         """Return the result of a call into SQLite, unless the connection is outdated before or after it."""
         with self._lock:
             if self.is_outdated:

@@ -91,7 +91,7 @@ def _open_incidents(connection: sqlite3.Connection) -> Iterator[tuple[_IncidentK
     for stored, end_ns in connection.execute(_RUN_ENDS).fetchall():
         try:
             state = msgspec.json.decode(decompress(stored), type=_State)
-        except (zlib.error, msgspec.MsgspecError):
+        except zlib.error, msgspec.MsgspecError:
             continue  # a launch cannot continue from this state either
         for incident in state.open_incidents:
             yield (incident.subject, incident.opened_ns), end_ns

@@ -2,16 +2,15 @@
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
-T = TypeVar("T")
 JsonObject = dict[str, Any]
 
 
 @dataclass(frozen=True)
-class MigrationStep(Generic[T]):
+class MigrationStep[T]:
     """One change to a stored format.
 
     Attributes:
@@ -28,7 +27,7 @@ class MigrationStep(Generic[T]):
         return self.version is None or reducer_version is None or reducer_version < self.version
 
 
-def apply_steps(steps: Iterable[MigrationStep[T]], data: T, reducer_version: int | None) -> None:
+def apply_steps[T](steps: Iterable[MigrationStep[T]], data: T, reducer_version: int | None) -> None:
     """Upgrade decoded data in place.
 
     Args:

@@ -46,7 +46,7 @@ def metrics_bytes(body: Fact) -> int:
         metrics = body.custom_metrics.metrics
     else:
         return 0
-    return sum(map(metric_bytes, metrics, metrics.values()))
+    return sum(map(metric_bytes, metrics, metrics.values(), strict=True))
 
 
 def event_bytes(event: Event) -> int:

@@ -16,7 +16,7 @@ _REPEAT: Final = re.compile(r"\+|\{(?P<minimum>\s*\d[\d\s]*)[,}]")
 """A repeat with a minimum count. In verbose mode, the count may contain spaces."""
 
 
-def compile_pattern(pattern: str) -> "regex.Pattern[str]":
+def compile_pattern(pattern: str) -> regex.Pattern[str]:
     """Compile a case-insensitive, multiline pattern. Raises `ValueError` with a user-facing message."""
     # Import lazily: `regex` slows down GUI startup, and few filters need it.
     import regex  # noqa: PLC0415 - see above

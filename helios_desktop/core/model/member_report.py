@@ -7,7 +7,7 @@ clock, in nanoseconds since the Unix epoch.
 from collections.abc import Mapping
 from enum import StrEnum
 from types import MappingProxyType
-from typing import Annotated, Final, Generic, TypeVar
+from typing import Annotated, Final
 
 from msgspec import Meta, Struct
 from msgspec.structs import replace
@@ -26,8 +26,6 @@ from helios_protocol.messages import (
     UptimeHistory,
 )
 from helios_protocol.timestamps import NS, DurationNs, EpochNs
-
-T = TypeVar("T")
 
 GO_DIALECT: Final = "go_gateway"
 KEPT_STATUSES: Final = 8
@@ -80,7 +78,7 @@ def safe_name(name: str) -> str:
     return escaped[:MAX_TEXT]
 
 
-class Sourced(Struct, Generic[T], frozen=True, gc=False):
+class Sourced[T](Struct, frozen=True, gc=False):
     """A value and the observation that reported it."""
 
     value: T

@@ -203,7 +203,7 @@ class Outage(Struct, frozen=True, gc=False):
             "proved": self.is_proved,
         }
 
-    def after(self, earlier: Sequence["Outage"]) -> Self:
+    def after(self, earlier: Sequence[Outage]) -> Self:
         """Return this outage with its start clipped so that it does not overlap the previous outage.
 
         The start is only known as a range, which can reach back into the previous outage. Clipping that range does not
@@ -218,7 +218,7 @@ class Outage(Struct, frozen=True, gc=False):
             return self
         return replace(self, began_ns=TimeBounds(ended_ns, max(ended_ns, latest_ns)), earlier_ns=ended_ns - earliest_ns)
 
-    def among(self, outages: Sequence["Outage"], unlisted_count: int = 0) -> str:
+    def among(self, outages: Sequence[Outage], unlisted_count: int = 0) -> str:
         """Return a suffix such as ` (longest of 3)`, or "" for a single interruption.
 
         Args:

@@ -3,14 +3,14 @@
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
 from operator import itemgetter
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from helios_desktop.core.text.formatting import total_length_text
 from helios_protocol.timestamps import EpochNs
 
-RangeNs: TypeAlias = tuple[EpochNs, EpochNs]
+RangeNs = tuple[EpochNs, EpochNs]
 """The start and the end of a time range, in nanoseconds since the epoch."""
-RangeS: TypeAlias = tuple[float, float]
+RangeS = tuple[float, float]
 """The start and the end of a time range, in seconds since the epoch."""
 
 

@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable, Mapping
 from functools import cache
-from typing import Any, Final, TypeVar, get_args, get_type_hints
+from typing import Any, Final, get_args, get_type_hints
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -29,10 +29,8 @@ def make_clock(wall_ns: Callable[[], EpochNs] = time.time_ns) -> Callable[[], Ep
 
 _DIRECTIONS: Final = {TimeKind.INSTANT: 1, TimeKind.DURATION: 0, TimeKind.OFFSET: -1}
 
-T = TypeVar("T")
 
-
-def shifted(value: T, by_ns: DurationNs) -> T:
+def shifted[T](value: T, by_ns: DurationNs) -> T:
     """Return a copy of `value` with its times adjusted for a change of the local clock.
 
     Struct and named tuple fields are adjusted according to their annotations. A timestamp (`EpochNs`) moves with the

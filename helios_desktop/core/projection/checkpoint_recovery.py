@@ -15,7 +15,7 @@ import logging
 import zlib
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
-from typing import Annotated, Any, Final, TypeVar
+from typing import Annotated, Any, Final
 
 import msgspec
 from msgspec import Meta, Struct
@@ -47,7 +47,6 @@ from helios_protocol.topics import Topic
 _MAX_OBSERVATIONS: Final = 5_000
 """Maximum number of observations to replay. Real checkpoints have far fewer; a malicious one could have millions."""
 
-T = TypeVar("T")
 _log = logging.getLogger(__name__)
 
 
@@ -79,7 +78,7 @@ def restore_checked(stored: bytes, reducer_version: int) -> ClusterState:
     return with_repair(_validate, state)
 
 
-def with_repair(step: Callable[[ClusterState], T], state: ClusterState) -> T:
+def with_repair[T](step: Callable[[ClusterState], T], state: ClusterState) -> T:
     """Run `step(state)` and return its result, recovering from an inconsistent checkpoint if necessary.
 
     If `step` raises, log a warning and retry once with a state rebuilt from the servers' last reports.

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from msgspec import Struct
 
@@ -12,10 +11,8 @@ from helios_protocol.messages import DecodedFrame, Status
 from helios_protocol.timestamps import DurationNs, EpochNs, OffsetNs
 from helios_protocol.topics import Topic
 
-M = TypeVar("M")
 
-
-class ParseResult(Struct, Generic[M], frozen=True, gc=False):
+class ParseResult[M](Struct, frozen=True, gc=False):
     """Result of parsing one observation with a `Reader`.
 
     `frame` and the fields after it only apply to sources that push messages.
@@ -65,7 +62,7 @@ class ParseResult(Struct, Generic[M], frozen=True, gc=False):
 
 
 @dataclass(frozen=True)
-class Reader(Generic[M]):
+class Reader[M]:
     """Parser for one source's observations.
 
     Attributes:

@@ -62,7 +62,7 @@ def run_program(program: click.Command, name: str, arguments: Sequence[str] | No
         return program.main(arguments, name, standalone_mode=False, **extra)
     try:
         return program.main(arguments, name, variable, **extra)
-    except (LookupError, ValueError):  # click reads COMP_WORDS and COMP_CWORD without checking them
+    except LookupError, ValueError:  # click reads COMP_WORDS and COMP_CWORD without checking them
         raise click.UsageError(
             f"{variable} asks for shell completion, but COMP_WORDS or COMP_CWORD is missing or invalid. "
             f"To run the program, unset {variable}."

@@ -6,11 +6,10 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from contextvars import ContextVar
-from typing import Final, TypeVar
+from typing import Final
 
 from helios_system.tasks import shielded
 
-T = TypeVar("T")
 Progress = Callable[[float], None]
 IsCancelled = Callable[[], bool]
 
@@ -31,7 +30,7 @@ that reads a recording gets `sqlite3.OperationalError`.
 """
 
 
-async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: False) -> T:
+async def in_thread[T](call: Callable[[], T], should_stop: IsCancelled = lambda: False) -> T:
     """Run a blocking call in a thread, and return its result or raise its exception.
 
     Cancellation is cooperative: `call` should poll the function in `is_cancelled` and stop when it returns True. A
@@ -94,7 +93,7 @@ def _yielding_check(should_stop: IsCancelled, call_on_loop: Callable[[Callable[[
     return check
 
 
-async def run_with_progress(
+async def run_with_progress[T](
     work: Callable[[Progress], T],
     *,
     progress: Progress,

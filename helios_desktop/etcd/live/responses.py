@@ -7,7 +7,7 @@ that are 0, false or empty are omitted.
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from typing import Annotated, Final, TypeVar
+from typing import Annotated, Final
 
 import msgspec
 from msgspec import Meta, Struct
@@ -44,8 +44,6 @@ _URL: Final = re.compile(r"(\w+)://(?:[^/?#]*@)?([^/?#]*)")
 _BRACKETED_IPV4: Final = re.compile(r"\A\[([0-9.]+)\]")
 _COUNT: Final = re.compile("[0-9]{1,19}")
 _ALARMS: Final = {"NOSPACE": "no_space", "CORRUPT": "corrupt"}
-
-T = TypeVar("T")
 
 
 class ResponseHeader(Struct, frozen=True, gc=False):
@@ -130,7 +128,7 @@ class MemberList(Struct, frozen=True, gc=False):
                 names[member.id] = hexadecimal(member.id)
         return names
 
-    def identified(self, before: "MemberList") -> "MemberList":
+    def identified(self, before: MemberList) -> MemberList:
         """Return a copy of the list with an application-level name (`node_id`) assigned to every member.
 
         Names carry over from the previous list, `before`, unless the member was renamed. This keeps the leader's name
@@ -233,7 +231,7 @@ class DataHashResponse(Struct, frozen=True, gc=False):
     comparison: BoundedInt = 0
 
 
-def parse(kind: type[T], text: str) -> T | None:
+def parse[T](kind: type[T], text: str) -> T | None:
     """Decode JSON as the given type, or return None if it is invalid."""
     try:
         return msgspec.json.decode(text, type=kind)

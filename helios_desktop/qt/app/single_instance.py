@@ -59,7 +59,7 @@ class OpenRequest(Struct, frozen=True):
         )
 
     @classmethod
-    def decode(cls, content: bytes) -> "OpenRequest":
+    def decode(cls, content: bytes) -> OpenRequest:
         """Parse a request from JSON. Raises `msgspec.DecodeError` on invalid input."""
         return msgspec.json.decode(content, type=cls, dec_hook=lambda kind, value: kind(value))
 

@@ -1,7 +1,7 @@
 """Cancellable progress dialog for long-running background jobs."""
 
 from collections.abc import Callable
-from typing import Final, TypeVar
+from typing import Final
 
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QProgressBar, QWidget
@@ -10,7 +10,6 @@ from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_p
 from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import ModalDialog
 
-T = TypeVar("T")
 DELAY_MS: Final = 400
 _WIDTH: Final = 440
 _STEPS: Final = 1_000
@@ -45,7 +44,7 @@ class ProgressDialog(ModalDialog):
         self.is_cancelled = True
         super().reject()
 
-    async def run(self, work: Callable[[Progress], T], should_stop: IsCancelled) -> T:
+    async def run[T](self, work: Callable[[Progress], T], should_stop: IsCancelled) -> T:
         """Run `work` in a thread and return its result.
 
         The dialog appears only if the job takes longer than `DELAY_MS`. It is deleted when the job ends. Cancellation

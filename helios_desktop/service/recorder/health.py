@@ -57,7 +57,7 @@ class RecorderHealth(GatewayHealth):
         """Return the readiness to publish to peers. A clean stop is no failure, because they take over at once."""
         return self.is_ready() or (self.is_draining and not self.has_failed)
 
-    def metrics(self) -> Iterable["Metric"]:
+    def metrics(self) -> Iterable[Metric]:
         """Return the Prometheus gauges for each cluster's health and checks; see `collect_health_metrics`."""
         from helios_desktop.service.recorder.health_metrics import collect_health_metrics  # noqa: PLC0415 - slow, and rarely needed
 

@@ -67,7 +67,7 @@ class Passwords:
             return False
         try:
             return self._hasher.verify(self._dummy_hash if hashed is None else hashed, _bytes(password))
-        except (VerificationError, InvalidHashError):
+        except VerificationError, InvalidHashError:
             return False
 
     def is_outdated(self, hashed: str) -> bool:

@@ -327,7 +327,7 @@ class AuthService:
                 options={"verify_exp": False, "verify_iat": False, "verify_nbf": False},
             )
             return msgspec.convert(payload, _JwtClaims)
-        except (jwt.InvalidTokenError, msgspec.ValidationError):
+        except jwt.InvalidTokenError, msgspec.ValidationError:
             return None
 
     def _issue(self, sid: str, session: _LoginSession) -> LoginResponse:

@@ -257,7 +257,7 @@ class _NewConnection(asyncio.Protocol):
 class _RejectedConnection(asyncio.Protocol):
     """Protocol that sends a rejection response without reading the request."""
 
-    def __init__(self, response: bytes, lingering: "set[_RejectedConnection]", max_lingering: int) -> None:
+    def __init__(self, response: bytes, lingering: set[_RejectedConnection], max_lingering: int) -> None:
         self._max_lingering = max_lingering
         self._response = response
         self._lingering = lingering

@@ -7,9 +7,8 @@ eviction.
 from collections import OrderedDict
 from collections.abc import Hashable
 from dataclasses import dataclass
-from typing import Final, Generic, TypeVar
+from typing import Final
 
-K = TypeVar("K", bound=Hashable)
 _ROUNDING_ERROR: Final = 1e-3
 """Tolerance, in requests, when comparing a bucket's level with the burst limit.
 
@@ -61,7 +60,7 @@ class LeakyBucket:
         return self._level
 
 
-class RateLimiter(Generic[K]):
+class RateLimiter[K: Hashable]:
     """Rate limiter with one leaky bucket per key, such as an address or username.
 
     Args:
@@ -142,7 +141,7 @@ class _Failures:
     until_s: float
 
 
-class FailureBackoff(Generic[K]):
+class FailureBackoff[K: Hashable]:
     """Exponential backoff per key, such as an address.
 
     Args:

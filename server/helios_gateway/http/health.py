@@ -70,7 +70,7 @@ class GatewayHealth:
         """Return whether `/readyz` reports success."""
         return self.report()[0]
 
-    def metrics(self) -> Iterable["Metric"]:
+    def metrics(self) -> Iterable[Metric]:
         """Return additional Prometheus metric families for `/metrics`. Empty by default."""
         return ()
 

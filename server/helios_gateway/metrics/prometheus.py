@@ -33,7 +33,7 @@ class Exposition(Collector):
         """Return the metrics and their media type, in the format that the Accept header prefers."""
         try:
             encode, content_type = choose_encoder(accept)
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             # prometheus-client raises on an invalid version in the header, and anyone can send one.
             encode, content_type = choose_encoder("")
         return encode(self), content_type

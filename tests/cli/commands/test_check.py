@@ -36,7 +36,7 @@ class ScriptedCheck:
 
     async def __call__(
         self, _config: ClusterConfig, address: Address, *, now_ns: Callable[[], int], watch_s: float
-    ) -> AsyncGenerator[CheckResult, None]:
+    ) -> AsyncGenerator[CheckResult]:
         """Yield the results of one gateway."""
         assert now_ns() == START_NS
         self.watched_s.append(watch_s)

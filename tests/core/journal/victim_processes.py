@@ -17,7 +17,7 @@ REPOSITORY: Final = Path(__file__).parents[3]
 class _Victims:
     """Handle to the launcher process."""
 
-    def __init__(self, process: "subprocess.Popen[str]") -> None:
+    def __init__(self, process: subprocess.Popen[str]) -> None:
         self.process = process
 
     def live(self, path: Path, turns: int) -> tuple[int, int]:

@@ -47,20 +47,20 @@ class Play:
         *,
         of: str = A,
         diagnosis: Diagnosis = Diagnosis.NONE,
-    ) -> "Play":
+    ) -> Play:
         """Enter a phase."""
         change = ConnectionChange(phase, cause, detail, source=self._source, diagnosis=diagnosis)
         return self._apply(connection_observation(of, 1, self._now_ns, change))
 
-    def frame(self, text: str, *, of: str = A) -> "Play":
+    def frame(self, text: str, *, of: str = A) -> Play:
         """Receive a message."""
         return self._apply(Observation(of, 1, self._now_ns, Kind.FRAME, text))
 
-    def rest(self, text: str, status: int = 200, *, of: str = A) -> "Play":
+    def rest(self, text: str, status: int = 200, *, of: str = A) -> Play:
         """Receive a response to a status request over REST."""
         return self._apply(Observation(of, 1, self._now_ns, Kind.REST, text, "GET /admin/cluster/status", status))
 
-    def wait(self, seconds: float) -> "Play":
+    def wait(self, seconds: float) -> Play:
         """Advance the clock."""
         self._now_ns += round(seconds * 1e9)
         return self._apply(tick(self._now_ns))
@@ -76,7 +76,7 @@ class Play:
         """The failure kind, or None if there was no failure."""
         return None if self.connection.failure is None else self.connection.failure.kind
 
-    def _apply(self, observation: Observation) -> "Play":
+    def _apply(self, observation: Observation) -> Play:
         self._state, events = apply_observation(self._state, observation)
         self.connection.update(self._state, events)
         return self

@@ -45,7 +45,7 @@ def watching(monkeypatch: pytest.MonkeyPatch) -> Watching:
     """Return a function that runs a monitor with fake sessions."""
     monkeypatch.setattr("helios_desktop.core.sources.helios.session.HeliosSession", FakeSession)
 
-    async def watch(config: ClusterConfig) -> tuple[Monitor, "asyncio.Task[None]"]:
+    async def watch(config: ClusterConfig) -> tuple[Monitor, asyncio.Task[None]]:
         monitor = Monitor(config, now_ns=lambda: 1, rng=random.Random(1))
         running = asyncio.create_task(monitor.run())
         await asyncio.sleep(0)

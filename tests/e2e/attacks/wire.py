@@ -168,7 +168,7 @@ class RawConnection:
         try:
             while (reply := await self.frame()).opcode != CLOSE:
                 pass
-        except (asyncio.IncompleteReadError, ConnectionError):
+        except asyncio.IncompleteReadError, ConnectionError:
             return None
         with suppress(ConnectionError):
             assert not await self.reader.read(), "something came behind the close frame"

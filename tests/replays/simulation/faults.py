@@ -35,28 +35,28 @@ End = Callable[[], None]
 # nodes would be right to call their peers unreachable.
 
 
-def _inject(run: "Run", fault: ClusterFault) -> None:
+def _inject(run: Run, fault: ClusterFault) -> None:
     # The end of a fault may come too late, for a node that was removed.
     with suppress(FaultError):
         run.cluster.apply(fault)
 
 
-def _kill(run: "Run", node: str, _rng: random.Random) -> End:
+def _kill(run: Run, node: str, _rng: random.Random) -> End:
     _inject(run, Stop(node))
     return lambda: _inject(run, Start(node))
 
 
-def _freeze(run: "Run", node: str, _rng: random.Random) -> End:
+def _freeze(run: Run, node: str, _rng: random.Random) -> End:
     _inject(run, Freeze(node))
     return lambda: _inject(run, Thaw(node))
 
 
-def _partition(run: "Run", node: str, _rng: random.Random) -> End:
+def _partition(run: Run, node: str, _rng: random.Random) -> End:
     _inject(run, Partition((node,)))
     return lambda: _inject(run, Heal())
 
 
-def _split(run: "Run", node: str, rng: random.Random) -> End:
+def _split(run: Run, node: str, rng: random.Random) -> End:
     """Separate half of the members from the others. With an even number, neither side has a majority."""
     others = [other for other in run.cluster.members() if other != node]
     side = (node, *rng.sample(others, (len(others) + 1) // 2 - 1))
@@ -65,25 +65,25 @@ def _split(run: "Run", node: str, rng: random.Random) -> End:
     return lambda: _inject(run, Heal())
 
 
-def _drop_sent(run: "Run", node: str, _rng: random.Random) -> End:
+def _drop_sent(run: Run, node: str, _rng: random.Random) -> End:
     _inject(run, Partition((node,), one_way=True))
     return lambda: _inject(run, Heal())
 
 
-def _drop_received(run: "Run", node: str, _rng: random.Random) -> End:
+def _drop_received(run: Run, node: str, _rng: random.Random) -> End:
     others = tuple(other for other in run.cluster.members() if other != node)
     # Each of the others may still exchange messages with the rest.
     run.cluster.network.partition(frozenset(others), frozenset({node}), one_way=True)
     return lambda: _inject(run, Heal())
 
 
-def _restart(run: "Run", node: str, rng: random.Random) -> End:
+def _restart(run: Run, node: str, rng: random.Random) -> End:
     _inject(run, Stop(node))
     run.later(rng.uniform(0.1, 4.0), lambda: _inject(run, Start(node)))
     return _already_over
 
 
-def _restart_in_turn(run: "Run", nodes: Sequence[str], rng: random.Random) -> End:
+def _restart_in_turn(run: Run, nodes: Sequence[str], rng: random.Random) -> End:
     run.affected = set(nodes)
     pause_s = rng.uniform(11.0, 14.0)
     for number, node in enumerate(nodes):
@@ -92,16 +92,16 @@ def _restart_in_turn(run: "Run", nodes: Sequence[str], rng: random.Random) -> En
     return _already_over
 
 
-def _crash_loop(run: "Run", node: str, rng: random.Random) -> End:
+def _crash_loop(run: Run, node: str, rng: random.Random) -> End:
     run.truth.is_crash_looping = True
     return _restart_in_turn(run, [node] * 4, rng)
 
 
-def _rolling_restart(run: "Run", _node: str, rng: random.Random) -> End:
+def _rolling_restart(run: Run, _node: str, rng: random.Random) -> End:
     return _restart_in_turn(run, run.cluster.members()[:3], rng)
 
 
-def _empty_disk(run: "Run", node: str, rng: random.Random) -> End:
+def _empty_disk(run: Run, node: str, rng: random.Random) -> End:
     nodes = run.cluster.members() if rng.random() < 0.3 else (node,)
     for wiped_node in nodes:
         _inject(run, Stop(wiped_node))
@@ -116,7 +116,7 @@ def _empty_disk(run: "Run", node: str, rng: random.Random) -> End:
     return _already_over
 
 
-def _delay(run: "Run", node: str, rng: random.Random) -> End:
+def _delay(run: Run, node: str, rng: random.Random) -> End:
     delay_ms = rng.choice((30.0, 100.0, 250.0))
     jitter_ms = rng.choice((0.0, 50.0, 150.0))
     link = rng.choice((node, node, None))
@@ -128,7 +128,7 @@ def _delay(run: "Run", node: str, rng: random.Random) -> End:
     return lambda: _end_disturbance(run, Heal())
 
 
-def _loss(run: "Run", node: str, rng: random.Random) -> End:
+def _loss(run: Run, node: str, rng: random.Random) -> End:
     loss = rng.uniform(0.05, 0.3)
     link = rng.choice((node, node, None))
     if link is None:
@@ -139,7 +139,7 @@ def _loss(run: "Run", node: str, rng: random.Random) -> End:
     return lambda: _end_disturbance(run, Heal())
 
 
-def _slow_disk(run: "Run", node: str, rng: random.Random) -> End:
+def _slow_disk(run: Run, node: str, rng: random.Random) -> End:
     delay_ms = rng.choice((50.0, 200.0, 700.0))
     _inject(run, SlowDisk(node, delay_ms))
     run.truth.is_disturbed = True
@@ -147,34 +147,34 @@ def _slow_disk(run: "Run", node: str, rng: random.Random) -> End:
     return lambda: _end_disturbance(run, SlowDisk(node, 0.0))
 
 
-def _clock_skew(run: "Run", node: str, rng: random.Random) -> End:
+def _clock_skew(run: Run, node: str, rng: random.Random) -> End:
     run.gateways[node].clock_offset_s = rng.choice((-1, 1)) * rng.choice((0.5, 3.0, 20.0, 3600.0))
     return _already_over
 
 
-def _transfer(run: "Run", node: str, _rng: random.Random) -> End:
+def _transfer(run: Run, node: str, _rng: random.Random) -> End:
     run.affected = {run.truth.leader or ""}
     _inject(run, Transfer(None if node == run.truth.leader else node))
     return _already_over
 
 
-def _add(run: "Run", _node: str, _rng: random.Random) -> End:
+def _add(run: Run, _node: str, _rng: random.Random) -> End:
     node = run.cluster.add()
     return lambda: _inject(run, Remove(node))
 
 
-def _remove(run: "Run", node: str, _rng: random.Random) -> End:
+def _remove(run: Run, node: str, _rng: random.Random) -> End:
     _inject(run, Remove(node))
     return lambda: _inject(run, Add(node))
 
 
-def _never_started(run: "Run", _node: str, _rng: random.Random) -> End:
+def _never_started(run: Run, _node: str, _rng: random.Random) -> End:
     node = run.cluster.add(is_started=False)
     run.affected = {node}
     return lambda: _inject(run, Start(node))
 
 
-def _same_id(run: "Run", node: str, rng: random.Random) -> End:
+def _same_id(run: Run, node: str, rng: random.Random) -> End:
     other = rng.choice([other for other in run.cluster.members() if other != node])
     run.gateways[node].reported_id = other
     run.truth.same_id = frozenset({node, other})
@@ -182,7 +182,7 @@ def _same_id(run: "Run", node: str, rng: random.Random) -> End:
     return _already_over
 
 
-def _gateway_down(run: "Run", node: str, _rng: random.Random) -> End:
+def _gateway_down(run: Run, node: str, _rng: random.Random) -> End:
     gateway = run.gateways[node]
     gateway.is_own_process = True
     gateway.is_up = False
@@ -193,13 +193,13 @@ def _gateway_down(run: "Run", node: str, _rng: random.Random) -> End:
     return start
 
 
-def _node_down(run: "Run", node: str, _rng: random.Random) -> End:
+def _node_down(run: Run, node: str, _rng: random.Random) -> End:
     run.gateways[node].is_own_process = True
     _inject(run, Stop(node))
     return lambda: _inject(run, Start(node))
 
 
-def _late_reports(run: "Run", node: str, rng: random.Random) -> End:
+def _late_reports(run: Run, node: str, rng: random.Random) -> End:
     gateways = rng.choice(([run.gateways[node]], list(run.gateways.values())))
     before_s = gateways[0].delay_s
     delay_s = rng.uniform(0.5, 8.0)
@@ -213,26 +213,26 @@ def _late_reports(run: "Run", node: str, rng: random.Random) -> End:
     return lambda: set_delay(before_s)
 
 
-def _repeated_reports(run: "Run", _node: str, _rng: random.Random) -> End:
+def _repeated_reports(run: Run, _node: str, _rng: random.Random) -> End:
     for gateway in run.gateways.values():
         gateway.repeats = True
     return _already_over
 
 
-def _suspended_monitor(run: "Run", _node: str, rng: random.Random) -> End:
+def _suspended_monitor(run: Run, _node: str, rng: random.Random) -> End:
     for monitor in run.monitors.values():
         monitor.suspend()
         run.later(rng.uniform(2.0, 25.0), monitor.resume)
     return _already_over
 
 
-def _snapshot(run: "Run", _node: str, _rng: random.Random) -> End:
+def _snapshot(run: Run, _node: str, _rng: random.Random) -> End:
     for node in run.cluster.members():
         _inject(run, TakeSnapshot(node))
     return _already_over
 
 
-def _end_disturbance(run: "Run", fault: ClusterFault) -> None:
+def _end_disturbance(run: Run, fault: ClusterFault) -> None:
     _inject(run, fault)
     run.truth.is_disturbed = False
 
@@ -241,7 +241,7 @@ def _already_over() -> None:
     """Do nothing. Used as the recovery step for self-healing and permanent faults."""
 
 
-KINDS: Final[dict[str, Callable[["Run", str, random.Random], End]]] = {
+KINDS: Final[dict[str, Callable[[Run, str, random.Random], End]]] = {
     "kill": _kill,
     "restart": _restart,
     "empty_disk": _empty_disk,

@@ -70,7 +70,7 @@ class IncidentTally:
         """Whether nothing is missing or wrong in a single run."""
         return not self.missed and not self.wrong and self.found == self.node == self.cause
 
-    def add(self, other: "IncidentTally") -> None:
+    def add(self, other: IncidentTally) -> None:
         """Add the runs of another tally."""
         for field in fields(self):
             setattr(self, field.name, getattr(self, field.name) + getattr(other, field.name))

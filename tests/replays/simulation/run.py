@@ -95,7 +95,7 @@ class Tally:
     unknown: int = 0
     right: int = 0
 
-    def add(self, other: "Tally") -> None:
+    def add(self, other: Tally) -> None:
         """Add the seconds of another tally."""
         self.false += other.false
         self.unknown += other.unknown

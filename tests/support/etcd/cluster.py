@@ -292,7 +292,7 @@ class Cluster:
         try:
             async with asyncio.timeout(1):
                 status: Mapping[str, Any] = await self.call("maintenance/status", member=member)
-        except (TimeoutError, aiohttp.ClientError):
+        except TimeoutError, aiohttp.ClientError:
             return None
         return status
 

@@ -142,7 +142,7 @@ class FakeMember:
         }
 
     @asynccontextmanager
-    async def serving(self, tls: ssl.SSLContext | None = None) -> AsyncIterator["FakeMember"]:
+    async def serving(self, tls: ssl.SSLContext | None = None) -> AsyncIterator[FakeMember]:
         """Serve on two free ports of the loopback interface. Only gRPC uses `tls`."""
         app = web.Application()
         server = Server([self])

@@ -23,8 +23,8 @@ class ClientSocket(asyncio.Protocol):
         self,
         transport: asyncio.Transport,
         *,
-        on_ping: Callable[["ClientSocket"], None],
-        on_left: Callable[["ClientSocket"], None],
+        on_ping: Callable[[ClientSocket], None],
+        on_left: Callable[[ClientSocket], None],
         is_hub_off: bool,
     ) -> None:
         self._loop = asyncio.get_running_loop()

@@ -34,7 +34,7 @@ async def read_share(port: int) -> Share | None:
     try:
         async with aiohttp.request("GET", url, headers=headers, raise_for_status=True) as response:
             lines = (await response.text()).splitlines()
-    except (aiohttp.ClientError, OSError):
+    except aiohttp.ClientError, OSError:
         return None
 
     def clusters(metric: str) -> dict[str, float]:

@@ -5,7 +5,6 @@ disabled controls do not receive them.
 """
 
 from pathlib import Path
-from typing import TypeVar
 
 from PySide6.QtCore import QEvent, QModelIndex, QPoint, QPointF, Qt
 from PySide6.QtGui import QAction, QKeySequence, QTextCursor, QWheelEvent
@@ -28,7 +27,6 @@ from PySide6.QtWidgets import (
 
 from tests.support.waiting import until
 
-W = TypeVar("W", bound=QWidget)
 LEFT = Qt.MouseButton.LeftButton
 RIGHT = Qt.MouseButton.RightButton
 NO_MODIFIER = Qt.KeyboardModifier.NoModifier
@@ -213,7 +211,7 @@ def answer(parent: QWidget, text: str) -> None:
     click(next(button for button in box.buttons() if button.text().replace("&", "") == text))
 
 
-async def wait_for_child(parent: QWidget, kind: type[W]) -> W:
+async def wait_for_child[W: QWidget](parent: QWidget, kind: type[W]) -> W:
     """Wait for a visible child of type `kind`, such as a dialog, and return it."""
     await until(lambda: any(child.isVisible() for child in parent.findChildren(kind)))
     return next(child for child in parent.findChildren(kind) if child.isVisible())

@@ -33,9 +33,9 @@ class ClusterFault:
     members: Sequence[str]
     began_s: float
     repaired_s: float = float("inf")
-    relapse: "ClusterFault | None" = None
+    relapse: ClusterFault | None = None
 
-    def is_announced(self, arrivals: Sequence["Arrival"]) -> bool:
+    def is_announced(self, arrivals: Sequence[Arrival]) -> bool:
         """Return whether an alert for this fault arrived before the repair, ignoring duplicates of earlier alerts."""
         earlier = {arrival.stage for arrival in arrivals if arrival.at_s <= self.began_s}
         timely = (arrival for arrival in arrivals if arrival.at_s < self.repaired_s)

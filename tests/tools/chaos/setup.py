@@ -131,7 +131,7 @@ class AlertingGateway(ServerProcess):
                 aiohttp.request("GET", f"http://127.0.0.1:{self.port}/readyz") as response,
             ):
                 return "" if response.ok else await response.text()
-        except (aiohttp.ClientError, OSError):
+        except aiohttp.ClientError, OSError:
             return _NO_RESPONSE
 
 
@@ -255,14 +255,14 @@ class ChaosSetup:
             for disturbance in wave.recorder:
                 group.create_task(self._disturb(disturbance, holder, moments))
             moments[Moment.CALM].set()
-            faults = await asyncio.gather(*map(self._break, self._clusters, wave.clusters))
+            faults = await asyncio.gather(*map(self._break, self._clusters, wave.clusters, strict=True))
             moments[Moment.BROKEN].set()
             await self._wait_until_noticed(faults)
             moments[Moment.NOTICED].set()
             if any(disturbance.kind == JOIN for disturbance in wave.recorder):
                 await self._have_joined.wait()
                 self._have_joined.clear()
-            await asyncio.gather(*map(self._repair, faults, wave.clusters))
+            await asyncio.gather(*map(self._repair, faults, wave.clusters, strict=True))
             moments[Moment.REPAIRED].set()
         # A heartbeat takes a minute, so only the last wave waits for it.
         return faults, await self._settle(faults, needs_heartbeats=wave is self._waves[-1])

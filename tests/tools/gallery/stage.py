@@ -5,7 +5,7 @@ import tempfile
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from PySide6.QtCore import QEvent, QObject, QSettings
 from PySide6.QtWidgets import QApplication, QWidget
@@ -42,8 +42,6 @@ PROFILES: Final = (
     ),
 )
 
-W = TypeVar("W", bound=QWidget)
-
 
 class Stage:
     """The window and cluster to capture. `cluster` is None if no cluster is open."""
@@ -71,7 +69,7 @@ class Stage:
             self.window.resize(self.size)
         await self.settle()
 
-    async def find(self, kind: type[W], parent: QWidget | None = None) -> W:
+    async def find[W: QWidget](self, kind: type[W], parent: QWidget | None = None) -> W:
         """Wait for a visible widget of type `kind` and return it."""
         await until(lambda: any(child.isVisible() for child in (parent or self.window).findChildren(kind)))
         return next(child for child in (parent or self.window).findChildren(kind) if child.isVisible())

@@ -61,7 +61,7 @@ class Member:
 
     process: subprocess.Popen[bytes]
 
-    def __init__(self, lab: "Lab", number: int) -> None:
+    def __init__(self, lab: Lab, number: int) -> None:
         self.lab = lab
         self.name = f"n{number}"
         self.ip = address_of(self.name)

@@ -6,7 +6,7 @@ import subprocess
 import sys
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import aiohttp
 
@@ -17,7 +17,6 @@ from tests.tools.lab.network import PRIVATE, shell
 PROGRAMS: Final = ("etcd", "unshare", "ip", "nft")
 """Programs required by every fault."""
 _ISOLATED: Final = "LAB_IS_ISOLATED"
-_Result = TypeVar("_Result")
 
 
 def require_programs() -> None:
@@ -45,10 +44,10 @@ def run_isolated(module: str, folder: Path, *arguments: object) -> str:
     return (log.read_text().strip().rpartition("\n")[2] or f"exit code {code}") if code else ""
 
 
-def run_script(script: Callable[[Lab], Awaitable[_Result]], folder: Path) -> _Result:
+def run_script[Result](script: Callable[[Lab], Awaitable[Result]], folder: Path) -> Result:
     """Run a script with a new lab, which writes to `folder`."""
 
-    async def run() -> _Result:
+    async def run() -> Result:
         async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0)) as http:
             lab = Lab(folder, http)
             try:

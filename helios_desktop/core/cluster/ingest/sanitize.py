@@ -5,7 +5,7 @@ tables or commands. The observation keeps the original text.
 """
 
 from collections.abc import Mapping
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from msgspec.structs import replace
 
@@ -18,8 +18,6 @@ MAX_ALARMS: Final = 2 * MAX_MEMBERS
 """Maximum number of alarms in a status. Each member can raise both of etcd's alarms, NOSPACE and CORRUPT."""
 MAX_METRICS_BYTES: Final = 8 * 1024 * 1024
 """Maximum total size of one server's custom metrics, which accumulate across messages."""
-
-T = TypeVar("T")
 
 
 def sanitize_result(before: MemberReport, parsed: ParseResult[Any]) -> ParseResult[Any]:
@@ -149,5 +147,5 @@ def _safe_member(member: ListedMember) -> ListedMember:
     )
 
 
-def _safe_keys(by_name: Mapping[str, T]) -> dict[str, T]:
+def _safe_keys[T](by_name: Mapping[str, T]) -> dict[str, T]:
     return {safe_name(name): value for name, value in by_name.items()}

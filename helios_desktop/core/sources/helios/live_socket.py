@@ -72,7 +72,7 @@ class LiveSocket:
         except ConnectionResetError:
             # The reader still has to receive the last messages and the close code; closing would discard them.
             return
-        except (aiohttp.ClientError, OSError):
+        except aiohttp.ClientError, OSError:
             await self.close()
 
     async def close(self) -> None:

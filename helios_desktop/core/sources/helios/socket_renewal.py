@@ -137,7 +137,7 @@ class SocketRenewal:
                     await asyncio.sleep(0)
         except CallError as error:
             cause = error.failure.cause
-        except (aiohttp.ClientError, OSError):
+        except aiohttp.ClientError, OSError:
             cause = Cause.UNREACHABLE
 
         _log.warning("%s: the socket with the renewed token failed (cause: %s)", self._options.name, cause)

@@ -307,7 +307,7 @@ def parse_date(headers: Mapping[str, str], name: str = "Date") -> int | None:
     parts = parsedate_tz(headers.get(name, ""))
     try:
         return None if parts is None else mktime_tz(parts)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
 
 

@@ -37,7 +37,7 @@ class Proxy:
     """A proxy URL and the environment variable it came from. The URL may contain a password."""
 
     variable: str
-    url: "URL" = field(repr=False)
+    url: URL = field(repr=False)
 
     def failure(self, detail: str, diagnosis: Diagnosis = Diagnosis.NONE) -> Failure:
         """Return a connection failure attributed to this proxy.

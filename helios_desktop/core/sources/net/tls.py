@@ -192,7 +192,7 @@ def _version(path: str) -> object:
     """Return a fingerprint that changes when the file is modified or replaced, or a symlink is retargeted."""
     try:
         status = Path(path).stat()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     return status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
 
@@ -202,5 +202,5 @@ def client_certificate(tls: Tls) -> X509 | None:
     try:
         with _readable(tls.cert_file) as path:
             return read_pem(Path(path).read_bytes()) if path else None
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None

@@ -47,7 +47,7 @@ class Presence(Struct, frozen=True):
     is_ready: bool = False
     health: dict[str, Health] = {}
 
-    def changed_clusters(self, old: "Presence") -> set[str]:
+    def changed_clusters(self, old: Presence) -> set[str]:
         """Return the clusters whose assignment or lease may have changed since `old`."""
         requalified = {cluster for cluster, _quality in self.watched.items() ^ old.watched.items()}
         return requalified | (self.alerting ^ old.alerting)

@@ -2,7 +2,7 @@
 
 import re
 import zlib
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 from nats.errors import Error as NatsError
@@ -14,8 +14,6 @@ from helios_protocol.json_codec import DECODE_ERRORS
 
 _MAX_BYTES: Final = 16 * 1024 * 1024
 _INVALID_IN_NAME: Final = re.compile(r"[^A-Za-z0-9_-]+", re.ASCII)
-
-T = TypeVar("T")
 
 
 class SharingError(Exception):
@@ -40,7 +38,7 @@ def pack(content: Any) -> bytes:
     return compress(msgspec.json.encode(content), 1)
 
 
-def unpack(data: bytes, decoder: msgspec.json.Decoder[T], what: str) -> T:
+def unpack[T](data: bytes, decoder: msgspec.json.Decoder[T], what: str) -> T:
     """Decompress and decode a value from NATS.
 
     Args:

@@ -3,13 +3,10 @@
 import random
 from collections.abc import Callable, Iterator
 from heapq import heappop, heappush
-from typing import TypeVar
 
 from msgspec import Struct
 
 from helios_gateway.simulation.engine.faults import NetworkFault, PacketLoss, Partition, Slow
-
-Argument = TypeVar("Argument")
 
 
 class EventQueue:
@@ -25,7 +22,7 @@ class EventQueue:
         # Each argument's type matches its action, but the heap's annotation cannot express that.
         self._heap: list[tuple[float, int, Callable[..., None], object]] = []
 
-    def schedule(self, at_s: float, action: Callable[[Argument], None], argument: Argument) -> None:
+    def schedule[Argument](self, at_s: float, action: Callable[[Argument], None], argument: Argument) -> None:
         """Schedule `action(argument)` to run at `at_s`, an absolute time in simulated seconds."""
         self._last_number += 1
         heappush(self._heap, (at_s, self._last_number, action, argument))

@@ -64,7 +64,7 @@ class World:
     rng: random.Random
     settings: RaftSettings
     raft_class: type[Raft]
-    servers: "dict[str, SimulatedNode]" = field(default_factory=dict)
+    servers: dict[str, SimulatedNode] = field(default_factory=dict)
     events: list[SimulationEvent] = field(default_factory=list)
     on_committed: Callable[[list[LogEntry]], None] = lambda _entries: None
 
