@@ -57,6 +57,14 @@ archive() {
         --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" helios-desktop
 }
 
+# `bundle PYTHON FOLDER`: run PyInstaller. Python's own libraries take precedence over the host's, which may be too old.
+bundle() {
+    libraries=$("$1" -c 'import sysconfig; print(sysconfig.get_config_var("LIBDIR"))')
+    quietly env LD_LIBRARY_PATH="$libraries" "$1" -m PyInstaller --noconfirm --distpath "$2" \
+        --workpath "$2/pyinstaller" packaging/helios-desktop.spec
+    cp LICENSE CHANGELOG.md "$work/files/LICENCES.txt" "$2/helios-desktop"
+}
+
 rm -rf dist
 mkdir dist
 step "Wheel and source of $VERSION"
@@ -68,8 +76,7 @@ rm -rf "$work/files"
 quietly env PYTHONPATH=packaging python -m helios_packaging "$work/files" "$VERSION" "$(date -u -d "@$SOURCE_DATE_EPOCH" +%F)"
 
 step "Standalone bundle"
-quietly pyinstaller --noconfirm --distpath "$work" --workpath "$work/pyinstaller" packaging/helios-desktop.spec
-cp LICENSE CHANGELOG.md "$work/files/LICENCES.txt" "$FOLDER"
+bundle python "$work"
 archive helios-desktop "$work"
 
 # The host's Python requires the host's glibc, and servers often have an older one. conda-forge's only needs 2.17.
@@ -88,10 +95,7 @@ if command -v micromamba >/dev/null; then
         echo "$wanted" >"$cli/.locked"
     fi
     quietly "$cli/python/bin/python" -m pip install --no-compile --no-deps --force-reinstall "dist/helios_desktop-$VERSION-py3-none-any.whl"
-    # Otherwise PyInstaller would bundle the host's C++ runtime.
-    quietly env LD_LIBRARY_PATH="$PWD/$cli/python/lib" "$cli/python/bin/python" -m PyInstaller --noconfirm --distpath "$cli" \
-        --workpath "$cli/pyinstaller" packaging/helios-desktop.spec
-    cp LICENSE CHANGELOG.md "$work/files/LICENCES.txt" "$cli/helios-desktop"
+    bundle "$cli/python/bin/python" "$cli"
     archive helios-desktop-cli "$cli"
 else
     echo "No archive for servers with an older glibc: micromamba is missing, which provides a Python for them" >&2
