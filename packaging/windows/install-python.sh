@@ -9,3 +9,5 @@ read -r version <.python-version
 [ -e "$1/python.exe" ] || create_conda_folder "$1" "python=$version"
 uv pip install --quiet --no-deps --python-platform x86_64-pc-windows-msvc --python-version "$version" \
     --build-constraints requirements.lock --target "$1/Lib/site-packages" "${@:2}"
+# WORKAROUND(Wine 8): it aborts in this module, which `platform` can do without. Remove this with a newer Wine.
+rm -f "$1/DLLs/_wmi.pyd"
