@@ -14,7 +14,7 @@ def isolate_lookups(loop: asyncio.AbstractEventLoop) -> None:
 
     Call this once per loop, before any connection is made. aiohttp's lookups then use the replacement too.
     """
-    # WORKAROUND(uvloop 0.24, Python 3.11): lookups share a few threads, cannot be cancelled, and delay the exit.
+    # WORKAROUND(uvloop 0.24, Python 3.15): lookups share a few threads, cannot be cancelled, and delay the exit.
     # Remove this module when both loops can abandon a lookup.
     # https://github.com/libuv/libuv/issues/203
     loop.getaddrinfo = _Resolver().getaddrinfo  # type: ignore[method-assign]  # a loop has no hook for this

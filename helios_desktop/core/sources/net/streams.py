@@ -134,7 +134,7 @@ async def _connect(
 
 
 def _tls_options(server_name: str) -> dict[str, Any]:
-    # WORKAROUND(Python 3.11): if connecting is cancelled just as the handshake ends, asyncio keeps the socket until the
+    # WORKAROUND(Python 3.15): if connecting is cancelled just as the handshake ends, asyncio keeps the socket until the
     # server replies to its close, or for 30 s. It does not accept a timeout of 0.
     # Remove the timeout when asyncio aborts such a connection.
     return {"server_hostname": server_name, "ssl_shutdown_timeout": sys.float_info.min}
