@@ -20,6 +20,7 @@ from typing import IO, Any, Final
 import aiohttp
 import trustme
 
+from helios_desktop.etcd.addresses import PORTS
 from helios_protocol.timestamps import format_timestamp
 from tests.support.etcd.logs import LoggedTruth, parse_logs
 from tests.support.etcd.network import PeerNetwork
@@ -45,8 +46,10 @@ class EtcdError(Exception):
 
 
 def free_port() -> int:
-    """Return an unused port."""
+    """Return an unused port. It is none of etcd's well-known ports, where the app would take a gateway for etcd."""
     for port in _ports:
+        if port in PORTS:
+            continue
         with socket.socket() as probe:
             try:
                 probe.bind(("127.0.0.1", port))
