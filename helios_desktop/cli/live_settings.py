@@ -3,10 +3,9 @@
 from typing import TextIO
 
 from helios_desktop.cli.output import print_message
-from helios_desktop.core.config.cluster_config import retention_limits
 from helios_desktop.core.config.setting_reader import ConfigProblem
 from helios_desktop.core.config.settings import AlertSettings
-from helios_desktop.core.config.settings_file import SettingsFile, beyond_thresholds
+from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.config.settings_follower import SettingsFollower
 from helios_desktop.core.journal.retention import RetentionLimits
 
@@ -23,8 +22,7 @@ class LiveSettings:
 
     def retention(self) -> RetentionLimits:
         """Return the current limits for the history."""
-        settings, problems = self._follower.content
-        return retention_limits(settings.recording, is_valid=not beyond_thresholds(problems))
+        return self._follower.retention()
 
     async def follow(self, err: TextIO | None) -> None:
         """Reload the file until cancelled, and print each new problem to `err`, if given."""

@@ -8,7 +8,7 @@ DESKTOP_HEAD = """\
 # Settings
 
 Choose *Settings…* (Ctrl+,) in the app, or edit `settings.toml` (on Linux in `~/.config/helios-desktop`). Changes
-take effect immediately.
+apply within seconds.
 """
 SERVER_HEAD = """\
 # Server configuration
