@@ -3,6 +3,7 @@
 from typing import TextIO
 
 from helios_desktop.cli.output import print_message
+from helios_desktop.core.config.retention_settings import read_retention
 from helios_desktop.core.config.setting_reader import ConfigProblem
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.config.settings_file import SettingsFile
@@ -22,7 +23,7 @@ class LiveSettings:
 
     def retention(self) -> RetentionLimits:
         """Return the current limits for the history."""
-        return self._follower.retention()
+        return read_retention(self._follower.file)
 
     async def follow(self, err: TextIO | None) -> None:
         """Reload the file until cancelled, and print each new problem to `err`, if given."""

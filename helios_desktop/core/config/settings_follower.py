@@ -5,16 +5,14 @@ import time
 from collections.abc import Callable
 from typing import Final
 
-from helios_desktop.core.config.cluster_config import retention_limits
 from helios_desktop.core.config.setting_reader import ConfigProblem
 from helios_desktop.core.config.settings import DEFAULTS, Settings
-from helios_desktop.core.config.settings_file import SettingsFile, beyond_thresholds
-from helios_desktop.core.journal.retention import RetentionLimits
+from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.system.threads import in_thread
 
 _POLL_S: Final = 2.0
 SETTLE_S: Final = 5.0
-"""Time for which the file must stay unchanged before its retention applies, or anything if it seems cut short."""
+"""Time for which a file that seems to be cut short must stay unchanged before it applies."""
 
 Content = tuple[Settings, tuple[ConfigProblem, ...]]
 
@@ -23,8 +21,7 @@ class SettingsFollower:
     """The settings that are in effect, as the file changes.
 
     During a save, the file can be missing, empty or half-written. Applying that would resolve open alerts, and send
-    them again a moment later. It would also delete history beyond the default retention. While the file is unreadable,
-    the previous alert settings stay in effect.
+    them again a moment later. While the file is unreadable, the previous alert settings stay in effect.
 
     Attributes:
         content: The settings and their problems. Replaced atomically, so other threads can read it safely.
@@ -35,18 +32,12 @@ class SettingsFollower:
         self.content: Content = file.read()
         self._now_s = now_s
         self._last_read = self.content
-        self._settled = self.content
         self._last_change_s = now_s()
 
     @property
     def is_waiting(self) -> bool:
         """Whether the file has a change that a later `poll` may apply."""
-        return not self._last_read == self.content == self._settled
-
-    def retention(self) -> RetentionLimits:
-        """Return the limits for the history, from any thread. Deletion is final, so only a settled file counts."""
-        settings, problems = self._settled
-        return retention_limits(settings.recording, is_valid=not beyond_thresholds(problems))
+        return self._last_read != self.content
 
     def poll(self, *, is_complete: bool = False) -> bool:
         """Read the file, and return whether `content` has changed. Set `is_complete` after saving it yourself."""
@@ -57,8 +48,6 @@ class SettingsFollower:
             self._last_change_s = self._now_s()
 
         is_settled = is_complete or self._now_s() - self._last_change_s >= SETTLE_S
-        if is_settled:
-            self._settled = content
         if content == self.content or (not is_settled and _seems_cut_short(content, settings)):
             return False
         self.content = content
