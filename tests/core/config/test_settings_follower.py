@@ -54,6 +54,22 @@ def test_empty_file_applies_only_if_it_stays(tmp_path: Path, text: str) -> None:
     assert follower.content == (DEFAULTS, ())
 
 
+def test_error_in_the_only_setting_shows_at_once(tmp_path: Path) -> None:
+    follower = Follower(tmp_path, "")
+    follower.file.path.write_text("[alerts]\nwebhook = 1\n")
+
+    assert follower.poll()
+    assert [problem.line for problem in follower.content[1]] == [2]
+
+
+def test_loss_of_one_threshold_among_two_must_settle(tmp_path: Path) -> None:
+    follower = Follower(tmp_path, f"{WHOLE}term = {{ above = 9 }}\n")
+    follower.file.path.write_text(WHOLE)
+
+    assert follower.graphs_after(SETTLE_S - 1) == ["lag", "term"]
+    assert follower.graphs_after(1) == ["lag"]
+
+
 def test_addition_and_own_removal_apply_at_once(tmp_path: Path) -> None:
     follower = Follower(tmp_path)
     follower.file.path.write_text(f"{WHOLE}term = {{ above = 9 }}\n")
