@@ -34,7 +34,7 @@ def read_retention(file: SettingsFile) -> RetentionLimits:
 
 def _has_just_changed(path: Path) -> bool:
     target = path.resolve()
-    for place in (target, target.parent):  # only the folder knows when a missing file was removed
+    for place in (target, *target.parents):  # only the nearest folder knows when a missing file was removed
         with suppress(OSError):
             status = place.stat()
             # Copying can preserve `st_mtime`, and on Windows, `st_ctime` is the time of creation.

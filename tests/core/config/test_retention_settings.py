@@ -35,10 +35,6 @@ def deletes_nothing(limits: RetentionLimits) -> bool:
     return limits.age_s == math.inf and limits.size_bytes > 10**18
 
 
-def test_defaults_apply_without_a_folder(tmp_path: Path) -> None:
-    assert read_retention(SettingsFile(tmp_path / "missing")) == RetentionLimits()
-
-
 def test_settings_apply_once_the_file_has_settled(file: SettingsFile) -> None:
     assert limits_after(SETTLE_S + 1, file) == RetentionLimits(365 * DAY_S, GIB // 2, 4 * GIB)
 
@@ -73,8 +69,9 @@ def test_date_in_the_future_does_not_stop_retention(file: SettingsFile) -> None:
     assert limits_after(-DAY_S, file).age_s == 365 * DAY_S
 
 
-def test_removed_file_gives_the_defaults_only_if_it_stays_away(file: SettingsFile) -> None:
-    file.path.unlink()
+@pytest.mark.parametrize("folder", [".", "removed/too"])
+def test_missing_file_gives_the_defaults_only_if_it_stays_away(tmp_path: Path, folder: str) -> None:
+    file = SettingsFile(tmp_path / folder)
 
-    assert deletes_nothing(limits_after(SETTLE_S - 1, file, file.path.parent))
-    assert limits_after(SETTLE_S + 1, file, file.path.parent) == RetentionLimits()
+    assert deletes_nothing(limits_after(SETTLE_S - 1, file, tmp_path))
+    assert limits_after(SETTLE_S + 1, file, tmp_path) == RetentionLimits()
