@@ -1,14 +1,12 @@
 """Find the periods in which data is missing, either entirely or from one server or topic."""
 
-from collections import Counter
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
 from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.text.formatting import length_text
-from helios_desktop.core.timeline.derived_rows import SHORTEST_GAP_NS, PeriodIndex
+from helios_desktop.core.timeline.derived_rows import PeriodIndex
 from helios_desktop.core.timeline.historical_health import NO_DATA_TYPES
 from helios_desktop.core.timeline.row import Row
 from helios_protocol.timestamps import EpochNs, format_timestamp
@@ -73,9 +71,7 @@ def find_gaps(
         states: The last state of each run in the range, oldest first.
         span: The start and exclusive end of the range.
     """
-    known_gaps = _total_gaps(periods, silences)
-    waits = [wait for state in states for wait in _waits_for_a_server(state, known_gaps)]
-    total_gaps = list(_without_overlaps(known_gaps + waits))
+    total_gaps = list(_without_overlaps(_total_gaps(periods, silences)))
     since_ns, until_ns = span
     return sorted(
         gap._replace(
@@ -93,32 +89,6 @@ def _total_gaps(periods: Sequence[Row], silences: Sequence[Row]) -> list[DataGap
     listed_gaps = PeriodIndex(("", (row.at_ns, row.until_ns)) for row in rows)
     rows += (row for row in silences if not listed_gaps.explain("", (row.at_ns, row.until_ns)))
     return [DataGap(row.at_ns, row.until_ns, row.gap_reason, is_end_seen=row.end_ns is not None) for row in rows]
-
-
-def _waits_for_a_server(state: ClusterState, known_gaps: Sequence[DataGap]) -> Iterator[DataGap]:
-    """Yield a run's long periods outside `known_gaps` in which every server was disconnected.
-
-    A silence begins with a status, so none covers the time before the first.
-    """
-    steps = Counter[EpochNs]()  # how the number of disconnected servers changes
-    for gap in state.gaps:
-        if gap.cause == "disconnected" and gap.observer in state.observers:
-            steps[gap.since_ns] += 1
-            steps[gap.until_ns or state.now_ns] -= 1
-    if not steps:
-        return
-
-    first_ns = min(steps)
-    for known in known_gaps:
-        if known.since_ns < state.now_ns and first_ns < known.until_ns:
-            steps[known.since_ns] -= 1
-            steps[known.until_ns] += 1
-
-    count = 0
-    for since_ns, until_ns in pairwise(sorted(steps)):
-        count += steps[since_ns]
-        if count == len(state.observers) and until_ns - since_ns >= SHORTEST_GAP_NS:
-            yield DataGap(since_ns, until_ns, "no connection", is_end_seen=until_ns < state.now_ns)
 
 
 def _without_overlaps(gaps: Sequence[DataGap]) -> Iterator[DataGap]:
