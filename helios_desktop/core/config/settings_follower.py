@@ -12,7 +12,7 @@ from helios_desktop.core.system.threads import in_thread
 
 _POLL_S: Final = 2.0
 SETTLE_S: Final = 5.0
-"""Time for which a file that seems to be cut short must stay unchanged before it applies."""
+"""Time for which the file must stay unchanged before a save counts as complete."""
 
 Content = tuple[Settings, tuple[ConfigProblem, ...]]
 
