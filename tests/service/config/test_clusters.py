@@ -94,3 +94,48 @@ def test_check_neither_connects_nor_writes(tmp_path: Path) -> None:
         with pytest.raises(BlockingIOError):
             listener.accept()
     assert list(tmp_path.iterdir()) == [file]
+
+
+def save_prod(folder: Path, address: str = "https://127.0.0.1:1") -> None:
+    entry = f'name = "prod"\naddresses = ["{address}"]\nusername = "ada"'
+    (folder / "profiles.toml").write_text(f"[profiles.prod]\n{entry}\n")
+
+
+@pytest.mark.parametrize("address", ["https://127.0.0.1:1", "etcd://127.0.0.1:1"])
+def test_check_outside_the_unit_needs_no_password(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, address: str
+) -> None:
+    save_prod(tmp_path, address)
+
+    check(tmp_path / "gateway.toml", 'sources = ["prod"]\nnats = "nats://ada@127.0.0.1:2"')
+
+    assert "credential prod.password or prod.token" in caplog.text
+
+
+def test_missing_credential_fails_the_check_inside_the_unit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("CREDENTIALS_DIRECTORY", str(tmp_path))
+    save_prod(tmp_path)
+    (tmp_path / "prdo.password").write_text("correct horse")
+
+    with pytest.raises(ConfigError, match="login at prod is incomplete"):
+        check(tmp_path / "gateway.toml", 'sources = ["prod"]')
+
+
+@pytest.mark.parametrize("source", ["prod", "127.0.0.1:1"])
+def test_user_that_no_credential_can_serve_fails_the_check(tmp_path: Path, source: str) -> None:
+    save_prod(tmp_path)
+
+    with pytest.raises(ConfigError, match="is incomplete"):
+        check(tmp_path / "gateway.toml", f'sources = ["{source}"]', SourceOptions(username="grace"))
+
+
+@pytest.mark.parametrize("option", ["password_file", "token_file", "ca_file", "cert_file", "key_file"])
+def test_check_skips_files_of_the_unit(tmp_path: Path, caplog: pytest.LogCaptureFixture, option: str) -> None:
+    save_prod(tmp_path)
+    files: dict[str, Any] = {option: Path("/run/credentials/absent.service/secret")}
+    if option == "key_file":
+        files["cert_file"] = tmp_path / "client.crt"
+
+    check(tmp_path / "gateway.toml", 'sources = ["prod"]', SourceOptions(**files))
+
+    assert "secret was not checked" in caplog.text
