@@ -50,3 +50,19 @@ def test_valid_setting_applies_after_too_many_problems() -> None:
 def test_syntax_error_names_its_cause(text: str, cause: str) -> None:
     with pytest.raises(TomlSyntaxError, match=cause):
         parse(text)
+
+
+@pytest.mark.parametrize("line_end", ["\n", "\r\n"])
+@pytest.mark.parametrize(
+    ("text", "line", "cause"),
+    [
+        ("a = 1\nb = 2\nc =\N{NO-BREAK SPACE}3\nd = 4\n", 3, "NO-BREAK SPACE"),
+        ("a = 1\nb = [\n", 2, "needs quotes"),
+        ('a = 1\nb = "open', 2, "^Unterminated string$"),
+    ],
+)
+def test_syntax_error_names_its_line(text: str, line: int, cause: str, line_end: str) -> None:
+    with pytest.raises(TomlSyntaxError, match=cause) as refusal:
+        parse(text.replace("\n", line_end))
+
+    assert refusal.value.line == line
