@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from msgspec import inspect
-from PySide6.QtCore import QSignalBlocker, Qt
+from PySide6.QtCore import Qt
 from PySide6.QtGui import QWheelEvent
 from PySide6.QtWidgets import (
     QCheckBox,
@@ -26,7 +26,7 @@ from helios_desktop.qt.widgets.labels import make_label
 from helios_desktop.qt.widgets.layouts import hbox, vbox
 
 _WIDTH_PX: Final = 200
-_NUMBER_PX: Final = 64
+_NUMBER_PX: Final = 80
 _NO_LIMIT: Final = 1e9
 
 OnChange = Callable[[Any], None]
@@ -66,9 +66,9 @@ def _control(setting: Setting, value_type: inspect.Type, on_change: OnChange, na
         case inspect.LiteralType(values=values):
             return _choice([str(value) for value in values], setting.choices, on_change)
         case inspect.IntType(ge=minimum, le=maximum):
-            return _number(minimum, maximum, 0, setting.unit, lambda value: on_change(round(value)))
+            return _number(minimum, maximum, setting.unit, on_change, is_whole=True)
         case inspect.FloatType(ge=minimum, le=maximum):
-            return _number(minimum, maximum, 2, setting.unit, on_change)
+            return _number(minimum, maximum, setting.unit, on_change, is_whole=False)
         case inspect.FrozenSetType(item_type=inspect.LiteralType(values=values)):
             return _checkboxes([str(value) for value in values], setting.choices, on_change)
         case inspect.DictType(value_type=inner):
@@ -99,25 +99,15 @@ def _choice(values: Sequence[str], titles: Mapping[str, str], on_change: OnChang
     return Control(segments, segments.show_value)
 
 
-def _number(minimum: float | None, maximum: float | None, digits: int, unit: str, on_change: OnChange) -> Control:
-    spin = NumberField()
-    spin.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
-    spin.setDecimals(digits)
-    spin.setRange(-_NO_LIMIT if minimum is None else minimum, _NO_LIMIT if maximum is None else maximum)
-    spin.setFixedWidth(_NUMBER_PX)
-    spin.setAlignment(Qt.AlignmentFlag.AlignRight)
-    spin.lineEdit().setTextMargins(0, 0, SPACE, 0)
-    spin.setAccessibleDescription(unit)
-    # Report the value when editing finishes, not on every keystroke.
-    spin.setKeyboardTracking(False)
-    spin.valueChanged.connect(on_change)
-
-    def show(value: float) -> None:
-        if value != spin.value():  # otherwise unfinished input would be lost
-            with QSignalBlocker(spin):
-                spin.setValue(value)
-
-    return Control(spin, show)
+def _number(minimum: float | None, maximum: float | None, unit: str, on_change: OnChange, *, is_whole: bool) -> Control:
+    minimum = -_NO_LIMIT if minimum is None else minimum
+    maximum = _NO_LIMIT if maximum is None else maximum
+    field = NumberField(minimum, maximum, unit=unit, is_whole=is_whole)
+    field.setFixedWidth(_NUMBER_PX)
+    field.setAlignment(Qt.AlignmentFlag.AlignRight)
+    field.editingFinished.connect(field.commit)
+    field.entered.connect(on_change)
+    return Control(field, field.show_value)
 
 
 def _text(setting: Setting, on_change: OnChange) -> Control:

@@ -76,6 +76,25 @@ def test_set_edit_and_remove(panel: GraphsPanel, actions: GraphActions, stored: 
     assert graph(panel).definition.custom_threshold is None
 
 
+@pytest.mark.parametrize(
+    ("value", "duration", "advice"),
+    [("25,000", "0", "Type 25000"), ("1.5 s", "0", "Type 1500"), ("50", "2 min", "Type 120"), ("", "0", "is empty")],
+)
+def test_refused_number_saves_nothing(
+    panel: GraphsPanel, actions: GraphActions, stored: LiveSettings, value: str, duration: str, advice: str
+) -> None:
+    dialog = open_form(actions, panel)
+
+    user.fill(dialog.value, value)
+    user.fill(dialog.duration, f"{duration}\r")
+
+    assert dialog.error.isVisible()
+    assert advice in dialog.error.text()
+    assert (dialog.value.text(), dialog.duration.text()) == (value, duration)
+    assert dialog.focusWidget() is (dialog.value if duration == "0" else dialog.duration)
+    assert stored.current.alerts.thresholds == {}
+
+
 def test_threshold_is_per_cluster(panel: GraphsPanel, stored: LiveSettings) -> None:
     ensure_drawn(panel)
     stored.file.put_threshold(["prod"], "lag", Threshold(above=5))

@@ -3,7 +3,7 @@
 import pytest
 from PySide6.QtCore import QLocale, Qt
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QApplication, QWidget
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.qt.widgets.fields import NumberField, SegmentedControl
@@ -28,17 +28,31 @@ def test_arrow_keys_reach_the_segments_that_tab_skips(qtbot: QtBot) -> None:
 
 @pytest.mark.parametrize("locale", ["de_DE", "en_US"])
 @pytest.mark.parametrize(
-    ("typed", "decimals", "value"), [("1.5", 1, 1.5), ("1,5", 1, 1.5), ("1.5", 0, 7), ("150", 0, 7)]
+    ("typed", "is_whole", "values"),
+    [("1.5", False, [1.5]), ("1,5", False, [1.5]), ("1.5", True, []), ("150", True, []), ("1:3", True, [])],
 )
 def test_no_typed_key_of_a_number_is_dropped(
-    qtbot: QtBot, locale: str, typed: str, decimals: int, value: float
+    qtbot: QtBot, locale: str, typed: str, is_whole: bool, values: list[float]
 ) -> None:
     qtbot.addWidget(dialog := QWidget(locale=QLocale(locale)))
-    field = NumberField()
+    field = NumberField(0, 99, is_whole=is_whole)
     field.setParent(dialog)
-    field.setKeyboardTracking(False)
-    field.setDecimals(decimals)
-    field.setValue(7)
-    field.selectAll()
-    QTest.keyClicks(field, f"{typed}\r")
-    assert field.value() == value
+    entered_values = list[float]()
+    field.entered.connect(entered_values.append)
+
+    QTest.keyClicks(field, typed)
+
+    assert field.text() == typed
+    assert field.commit() is bool(values)
+    field.commit()
+    assert entered_values == values
+
+
+@pytest.mark.parametrize(("pasted", "is_valid"), [(" 12\r\n", True), ("1\n2", False), ("1\t2", False)])
+def test_pasted_lines_are_not_joined(qtbot: QtBot, pasted: str, is_valid: bool) -> None:
+    qtbot.addWidget(field := NumberField(0, 99))
+    QApplication.clipboard().setText(pasted)
+
+    field.paste()
+
+    assert field.commit() is is_valid
