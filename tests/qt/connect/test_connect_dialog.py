@@ -585,6 +585,17 @@ async def test_etcd_uses_only_its_own_fields(driver: DialogDriver) -> None:
     assert saved_cluster.addresses == ("etcd://cp1", "cp2")
 
 
+@pytest.mark.parametrize(("typed", "cause"), [("123456", "too large"), ("23.81", "no decimals"), ("h:2381", "digits")])
+async def test_metrics_port_drops_no_key(driver: DialogDriver, typed: str, cause: str) -> None:
+    driver.form.address.setText("etcd://127.0.0.1:1")
+
+    for key in typed:
+        driver.form.metrics_port.insert(key)
+
+    assert await driver.connect_fails_with("metrics_port", cause)
+    assert driver.form.metrics_port.text() == typed
+
+
 def test_saved_connection_type_is_restored(qtbot: QtBot, host: FakeHost) -> None:
     existing_cluster = SavedCluster(id="p1", name="k8s", addresses=("etcds://cp1", "cp2"), ca_file="/ca")
 
