@@ -129,6 +129,8 @@ class OpenClusters:
     def find(self, config: ClusterConfig) -> OpenCluster | None:
         """Return the open cluster that matches `config` by saved ID or address, or None. The demo never matches."""
         key = key_of(config)
+        if config.recorder_clusters is not None:
+            key = key._replace(places=key.places | {config.recorder_clusters.root.place})
         matches = (other for other in self._opened if other.demo is None and other.key.matches(key))
         # A match with the same saved ID wins over a match by address.
         return min(matches, key=lambda other: other.config.saved_id != config.saved_id, default=None)

@@ -17,11 +17,18 @@ class RecorderClusters:
     """A recorder's address and the names of its clusters. The bare address serves the first one.
 
     `omitted` counts the clusters beyond `MAX_NAMES`, and those whose name contains a secret.
+    `is_first_redacted` is set if the first name contained a secret, so that it cannot be part of an address.
     """
 
     root: Address
     names: tuple[str, ...]
     omitted: int = 0
+    is_first_redacted: bool = False
+
+    @property
+    def has_others(self) -> bool:
+        """Whether the recorder has more clusters than the first."""
+        return len(self.names) + self.omitted > 1
 
     def address_of(self, name: str) -> Address:
         """Return a cluster's own address."""
