@@ -116,7 +116,6 @@ class GatewayService:
         read_config: Returns the current, validated configuration, or raises `ConfigError`.
         certificates: TLS certificates, or None without TLS. Reloaded on SIGHUP and when their files change.
         notifier: Reports the state to systemd.
-        on_reload: Called after each reload, even if the reload has failed.
         tasks: Background tasks to run while serving. If any task ends, the service stops.
     """
 
@@ -128,7 +127,6 @@ class GatewayService:
         read_config: Callable[[], Config],
         certificates: Certificates | None,
         notifier: SystemdNotifier,
-        on_reload: Callable[[], None] = lambda: None,
         tasks: Sequence[Callable[[], Coroutine[Any, Any, None]]] = (),
     ) -> None:
         self._gateway = gateway
@@ -136,7 +134,6 @@ class GatewayService:
         self._read_config = read_config
         self._certificates = certificates
         self._notifier = notifier
-        self._on_reload = on_reload
         self._tasks = tasks
         self._stop = asyncio.Event()
         self._stop_now = asyncio.Event()
@@ -185,7 +182,6 @@ class GatewayService:
             self._apply_config(self._read_config())
         except (ConfigError, CertificateError, AccountFileError, MetricsTokenError) as error:
             _log.error("reload failed, the previous configuration stays in use: %s", error)
-        self._on_reload()
         self._notifier.send(READY=1)
 
     def _apply_config(self, config: Config) -> None:
@@ -338,7 +334,6 @@ async def _serve(
         read_config=read_config,
         certificates=certificates,
         notifier=SystemdNotifier(os.environ),
-        on_reload=workload.on_reload,
         tasks=workload.tasks,
     )
 

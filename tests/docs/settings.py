@@ -9,6 +9,10 @@ DESKTOP_HEAD = """\
 
 Choose *Settings…* (Ctrl+,) in the app, or edit `settings.toml` (on Linux in `~/.config/helios-desktop`). Changes
 apply within seconds.
+
+An error is reported with its line. Until the file is valid and has been unchanged for 5 s, whatever is invalid
+or missing keeps its previous value (at a launch, its default), and no history is deleted. So a typo or a slow save
+resolves no alert.
 """
 SERVER_HEAD = """\
 # Server configuration

@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.poll_rate import Throttle
@@ -17,6 +16,7 @@ from helios_desktop.service.recorder.observed_cluster import ObservedCluster
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
 from helios_gateway.gateway import Gateway, GatewayOptions
+from tests.support.settings import settings_in
 from tests.support.systems import DATA_HOME
 
 
@@ -31,7 +31,7 @@ async def running_recorder(folder: Path, monkeypatch: pytest.MonkeyPatch, *names
         clusters = {}
         for number, name in enumerate(names):
             config = ClusterConfig(name, addresses, Credentials("admin", "admin123"), saved_id=f"cluster{number}")
-            clusters[name] = ObservedCluster(config, SettingsFile(folder), Throttle())
+            clusters[name] = ObservedCluster(config, settings_in(folder), Throttle())
         recorder = Gateway(clusters, GatewayOptions(DEMO_ACCOUNTS, port=0))
         async with recorder.serving():
             yield recorder

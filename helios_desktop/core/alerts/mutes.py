@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from helios_desktop.core.config.toml_file import file_lock
 from helios_desktop.core.monitor.journal_lookup import ClusterKey
 from helios_desktop.core.system.atomic_file import write_atomically
+from helios_desktop.core.system.files import file_version
 from helios_protocol.json_codec import DECODE_ERRORS
 from helios_protocol.timestamps import NS, EpochNs
 from helios_system import compat
@@ -59,7 +60,7 @@ class Mutes:
         self._now_ns = now_ns
         self._elapsed_ns = elapsed_ns
 
-        self._version = _version_of(self._path)
+        self._version = file_version(self._path)
         self._stored = set(_read(self._path))
         self._deadlines = {mute: self._deadline_of(mute) for mute in self._stored}
         self._delete({mute for mute in self._deadlines if not mute.covers(now_ns())})
@@ -103,7 +104,7 @@ class Mutes:
 
     def _follow_file(self) -> None:
         """Apply the changes to the file since it was last read. Changes that could not be saved stay in effect."""
-        version = _version_of(self._path)
+        version = file_version(self._path)
         if version == self._version:
             return
         self._version = version
@@ -145,14 +146,6 @@ class Mutes:
 
 def _without(mutes: Iterable[_Mute], cluster: ClusterKey) -> list[_Mute]:
     return [mute for mute in mutes if not mute.cluster.matches(cluster)]
-
-
-def _version_of(path: Path) -> tuple[int, int, int] | None:
-    try:
-        status = path.stat()
-    except OSError:
-        return None
-    return status.st_ino, status.st_mtime_ns, status.st_size
 
 
 def _read(path: Path) -> list[_Mute]:

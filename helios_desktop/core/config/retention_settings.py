@@ -1,42 +1,98 @@
-"""Read the history's limits from `settings.toml`. Deletion is final, so it needs a valid file that has settled."""
+"""Remember the limits on history that `settings.toml` has named, so that a default never lowers one.
 
-import math
-import time
-from contextlib import suppress
-from dataclasses import replace
+Deletion is final, and a file can be renamed or replaced by mistake. So the limits are also kept with the journals.
+"""
+
+import logging
+from collections.abc import Mapping
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal, get_args
 
-from helios_desktop.core.config.settings_file import SettingsFile, beyond_thresholds
-from helios_desktop.core.config.settings_follower import SETTLE_S
-from helios_desktop.core.journal.retention import DAY_S, GIB, RetentionLimits
+import msgspec
 
-_UNLIMITED_BYTES: Final = 2**62
+from helios_desktop.core.config.settings import DEFAULTS, RecordingSettings
+from helios_desktop.core.system.atomic_file import write_atomically
+from helios_system.root_safety import resolve_output
+
+FILE: Final = "retention.json"
+LimitKey = Literal["keep_days", "largest_gb"]
+LIMIT_KEYS: Final[tuple[LimitKey, ...]] = get_args(LimitKey)
+"""The keys of the [recording] section that can delete history."""
+Limits = Mapping[LimitKey, int | float]
+
+_log = logging.getLogger(__name__)
 
 
-def read_retention(file: SettingsFile) -> RetentionLimits:
-    """Return the current limits. The file's sizes are interpreted as GiB.
+class RememberedLimits:
+    """The last named limits of one journal folder. Processes with different settings files may share it.
 
-    A setting falls back to its default if its line is invalid, and also during a save, when the file can be missing,
-    empty or half-written. In both cases, the age and size limits are disabled. The free disk space limit still applies.
+    Attributes:
+        problem: Why the stored limits cannot be read, or "". Without them, no history may be deleted.
     """
-    settings, problems = file.read()
-    recording = settings.recording
-    limits = RetentionLimits(
-        recording.keep_days * DAY_S, round(recording.largest_gb * GIB), round(recording.free_gb * GIB)
-    )
 
-    # Look at the timestamps last, so that they include a save that overlapped the read.
-    if beyond_thresholds(problems) or _has_just_changed(file.path):
-        return replace(limits, age_s=math.inf, size_bytes=_UNLIMITED_BYTES)
-    return limits
+    def __init__(self, journals: Path) -> None:
+        self._path = journals / FILE
+        self.problem = ""
+        self._stored: Limits = {}
+        self._unsaved: Limits = {}
+        self._last_named: Limits = {}
+        self._has_warned = False
 
+    def in_force(self, named: Limits, *, is_final: bool) -> Limits:
+        """Return all limits: those that are named, and for the others the greater of the remembered and the default.
 
-def _has_just_changed(path: Path) -> bool:
-    target = path.resolve()
-    for place in (target, *target.parents):  # only the nearest folder knows when a missing file was removed
-        with suppress(OSError):
-            status = place.stat()
-            # Copying can preserve `st_mtime`, and on Windows, `st_ctime` is the time of creation.
-            return any(abs(time.time() - changed_s) < SETTLE_S for changed_s in (status.st_mtime, status.st_ctime))
-    return False
+        Args:
+            named: The limits that the settings file names.
+            is_final: Whether the file is valid and completely saved. Otherwise, it can only raise a remembered limit.
+        """
+        self._load()
+        remembered = {**self._stored, **self._unsaved}
+        trusted = {key: limit for key, limit in named.items() if is_final or limit > remembered.get(key, 0)}
+        # Only news is stored, or two processes with different files would overwrite each other's limits for ever.
+        news = {
+            key: limit for key, limit in trusted.items() if limit != self._last_named.get(key) or key not in remembered
+        }
+        self._last_named = {**self._last_named, **news}
+        self._unsaved = {**self._unsaved, **news}
+
+        # Another process may have stored a lower limit than this process's file had.
+        unnamed = {
+            key: max(remembered.get(key, 0), self._last_named.get(key, 0), getattr(DEFAULTS.recording, key))
+            for key in LIMIT_KEYS
+        }
+        return {**unnamed, **named}
+
+    def save(self) -> None:
+        """Store the limits that `in_force` has learned. After a failure, they stay in memory for the next call."""
+        if self.problem:
+            self._warn(f"{self._path.parent}: {self.problem}")
+            return
+
+        limits = {**self._stored, **self._unsaved}
+        try:
+            if limits != self._stored:
+                resolve_output(self._path).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+                write_atomically(self._path, msgspec.json.encode(limits))
+        except OSError as error:
+            self._warn(f"Cannot write {self._path}: {error.strerror}. Keep the limits in settings.toml.")
+        else:
+            self._unsaved = {}
+
+    def _load(self) -> None:
+        self.problem = ""
+        try:
+            stored = msgspec.json.decode(self._path.read_bytes(), type=Limits)
+            msgspec.convert(stored, RecordingSettings)  # check the ranges
+            self._stored = stored
+        except FileNotFoundError, NotADirectoryError:
+            self._stored = {}
+        except OSError, ValueError:
+            self.problem = (
+                f"No history is deleted, because {FILE} in the journal folder cannot be read. "
+                "Set keep_days and largest_gb in settings.toml, then delete that file."
+            )
+
+    def _warn(self, message: str) -> None:
+        if not self._has_warned:
+            _log.warning("%s", message)
+        self._has_warned = True

@@ -13,6 +13,7 @@ from helios_desktop.cli.diagnostics import DiagnosticStep
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.settings_file import SettingsFile
+from tests.support.settings import Follower
 
 
 @pytest.fixture
@@ -54,7 +55,29 @@ def test_thresholds_are_listed(settings: SettingsFile, tmp_path: Path) -> None:
     valid, misspelt, malformed = (record for record in records if record["step"] == "threshold")
     assert (valid["outcome"], valid["text"]) == ("ok", "raft1:8443: Lag above 9.")
     assert misspelt["advice"].startswith("No data: ")
-    assert malformed["text"].startswith("settings.toml, line 4: The threshold “term” is ignored.")
+    assert malformed["text"].startswith("settings.toml, line 4: The threshold “term” is invalid.")
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("[recording]\nkeep_days = 30", "History is kept for 30 days, up to 2 GB per cluster."),
+        ("", "History is kept for 365 days, up to 2 GB per cluster. This includes a limit that settings.toml no"),
+        ("[recording]\nkeep_days = 1y", "No history is deleted while settings.toml has errors."),
+    ],
+)
+def test_retention_in_force(
+    settings: SettingsFile, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, text: str, expected: str
+) -> None:
+    monkeypatch.setattr("helios_desktop.cli.diagnostics.journal_folder", lambda: tmp_path / "journals")
+    Follower(tmp_path, "[recording]\nkeep_days = 365").poll()
+    settings.path.write_text(text)
+    out = io.StringIO()
+
+    doctor(settings, SavedClusters(tmp_path), as_json=True, out=out)
+
+    (record,) = (record for record in map(json.loads, out.getvalue().splitlines()) if record["step"] == "retention")
+    assert record["text"].startswith(expected)
 
 
 def test_failed_step_exit_code_and_json(settings: SettingsFile, tmp_path: Path) -> None:
@@ -66,6 +89,7 @@ def test_failed_step_exit_code_and_json(settings: SettingsFile, tmp_path: Path) 
     assert [record["step"] for record in records] == [
         DiagnosticStep.VERSIONS,
         DiagnosticStep.QT,
+        DiagnosticStep.RETENTION,
         DiagnosticStep.SETTINGS,
     ]
     assert records[-1] | {"took_s": 0} == {

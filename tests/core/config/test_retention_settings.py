@@ -1,4 +1,4 @@
-"""Retention settings are applied, and neither an error in the file nor a save deletes recorded data."""
+"""Only a limit that a valid, completely saved file names can delete history."""
 
 import math
 import os
@@ -7,71 +7,169 @@ from unittest.mock import Mock
 
 import pytest
 
-from helios_desktop.core.config import retention_settings
-from helios_desktop.core.config.retention_settings import read_retention
-from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.config import retention_settings, settings_follower
 from helios_desktop.core.config.settings_follower import SETTLE_S
 from helios_desktop.core.journal.retention import DAY_S, GIB, RetentionLimits
+from tests.support.settings import Follower
 
-WHOLE = "[recording]\nfree_gb = 4\nlargest_gb = 0.5\nkeep_days = 365\n"
-
-
-@pytest.fixture
-def file(tmp_path: Path) -> SettingsFile:
-    file = SettingsFile(tmp_path)
-    file.path.write_text(WHOLE)
-    return file
+WHOLE = "[recording]\nfree_gb = 4\nlargest_gb = 20\nkeep_days = 365\n"
+DAYS = "recording", "keep_days"
 
 
-def limits_after(seconds: float, file: SettingsFile, changed: Path | None = None) -> RetentionLimits:
-    """Read the limits at this time after the last change of `changed`, which defaults to the file."""
-    status = (changed or file.path).stat()
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(retention_settings, "time", Mock(time=lambda: max(status.st_mtime, status.st_ctime) + seconds))
-        return read_retention(file)
+def limits_after(seconds: float, follower: Follower) -> tuple[float, float] | None:
+    """Return the days and GB to keep after `seconds`, or None if nothing may be deleted."""
+    follower.wait(seconds)
+    limits = follower.retention()
+    if limits.age_s == math.inf and limits.size_bytes > 10**18:
+        return None
+    return limits.age_s / DAY_S, limits.size_bytes / GIB
 
 
-def deletes_nothing(limits: RetentionLimits) -> bool:
-    return limits.age_s == math.inf and limits.size_bytes > 10**18
+def test_limits_apply_once_the_file_has_settled(tmp_path: Path) -> None:
+    follower = Follower(tmp_path, WHOLE)
+
+    assert limits_after(SETTLE_S - 1, follower) is None
+    assert limits_after(1, follower) == (365, 20)
+    assert follower.retention().free_bytes == 4 * GIB
 
 
-def test_settings_apply_once_the_file_has_settled(file: SettingsFile) -> None:
-    assert limits_after(SETTLE_S + 1, file) == RetentionLimits(365 * DAY_S, GIB // 2, 4 * GIB)
+def test_defaults_apply_if_no_limit_was_ever_named(tmp_path: Path) -> None:
+    follower = Follower(tmp_path, None)
+    follower.wait(SETTLE_S)
+
+    assert follower.retention() == RetentionLimits()
+    assert not (tmp_path / "journals").exists()
 
 
-def test_invalid_file_deletes_nothing_and_keeps_the_reserve(file: SettingsFile) -> None:
-    file.path.write_text(WHOLE.replace("365", '"365"'))
+@pytest.mark.parametrize("error", ["keep_days = 3d", "keep_days = 3\n[alerts.thresholds.orders]\nterm = 5ms"])
+def test_any_error_deletes_nothing_and_keeps_the_reserve(tmp_path: Path, error: str) -> None:
+    follower = Follower(tmp_path, WHOLE)
+    follower.file.path.write_text(f"[recording]\n{error}\n")
 
-    limits = limits_after(SETTLE_S + 1, file)
-
-    assert deletes_nothing(limits)
-    assert limits.free_bytes == 4 * GIB
-
-
-def test_invalid_threshold_leaves_the_limits_in_effect(file: SettingsFile) -> None:
-    file.path.write_text(f"{WHOLE}[alerts.thresholds.orders]\nterm = 5ms\n")
-    assert limits_after(SETTLE_S + 1, file).age_s == 365 * DAY_S
+    assert limits_after(60, follower) is None
+    assert follower.retention().free_bytes == 4 * GIB
 
 
-def test_half_written_file_deletes_nothing(file: SettingsFile) -> None:
+def test_half_written_file_deletes_nothing_and_lowers_no_remembered_limit(tmp_path: Path) -> None:
+    follower = Follower(tmp_path, WHOLE)
+    follower.wait(SETTLE_S)
+
     for length in range(len(WHOLE)):
-        file.path.write_text(WHOLE[:length])
-        assert deletes_nothing(limits_after(SETTLE_S - 1, file)), WHOLE[:length]
+        follower.file.path.write_text(WHOLE[:length])
+        assert limits_after(SETTLE_S - 1, follower) is None, WHOLE[:length]
+    follower.file.path.unlink()
+
+    assert limits_after(SETTLE_S, Follower(tmp_path, None)) == (365, 20)
+
+
+@pytest.mark.parametrize("text", [None, "", '[alerts]\ncommand = "page"\n'], ids=["renamed", "emptied", "replaced"])
+def test_default_never_lowers_a_limit(tmp_path: Path, text: str | None) -> None:
+    running = Follower(tmp_path, WHOLE)
+    running.poll()  # even the shortest run remembers the limits
+    running.file.path.unlink()
+
+    assert limits_after(SETTLE_S, Follower(tmp_path, text)) == (365, 20)
+    assert limits_after(SETTLE_S, running) == (365, 20)
+    assert running.settings.recording.keep_days == 365
+    assert running.settings.recording.free_gb == 0.02
+
+
+def test_default_can_raise_a_limit(tmp_path: Path) -> None:
+    follower = Follower(tmp_path, "[recording]\nkeep_days = 3\nlargest_gb = 0.5\n")
+    assert limits_after(SETTLE_S, follower) == (3, 0.5)
+
+    follower.file.path.unlink()
+
+    assert limits_after(SETTLE_S, follower) == (7, 2)
+
+
+@pytest.mark.parametrize("days", [3, 7])
+def test_own_edit_lowers_a_limit_once_it_has_settled(tmp_path: Path, days: int) -> None:
+    follower = Follower(tmp_path, WHOLE)
+    follower.wait(SETTLE_S)
+
+    follower.file.put(DAYS, days)
+
+    assert limits_after(SETTLE_S - 1, follower) is None
+    assert follower.settings.recording.keep_days == days
+    assert limits_after(1, follower) == (days, 20)
+    follower.file.path.unlink()
+    assert limits_after(SETTLE_S, Follower(tmp_path, None)) == (7, 20)
+
+
+def test_limits_belong_to_the_journal_folder(tmp_path: Path) -> None:
+    without_file = Follower(tmp_path / "other", None, journals=tmp_path / "journals")
+    elsewhere = Follower(tmp_path / "other", None)
+    assert limits_after(SETTLE_S, without_file) == (7, 2)
+
+    Follower(tmp_path, WHOLE).poll()
+
+    assert limits_after(0, without_file) == (365, 20)
+    assert limits_after(SETTLE_S, elsewhere) == (7, 2)
+
+
+def test_two_files_do_not_fight_over_one_journal_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    longer = Follower(tmp_path, WHOLE)
+    shorter = Follower(tmp_path / "other", "[recording]\nkeep_days = 30\n", journals=tmp_path / "journals")
+    write = Mock(wraps=retention_settings.write_atomically)
+    monkeypatch.setattr(retention_settings, "write_atomically", write)
+
+    for follower in 3 * (longer, shorter):
+        follower.wait(SETTLE_S)
+    longer.file.path.unlink()
+
+    assert write.call_count == 2
+    assert limits_after(SETTLE_S, longer) == (365, 20)
+
+
+def test_limits_are_stored_once_the_disk_has_room(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    follower = Follower(tmp_path, WHOLE)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(retention_settings, "write_atomically", Mock(side_effect=OSError(28, "No space left")))
+        follower.wait(SETTLE_S)
+        follower.file.path.unlink()
+        assert limits_after(SETTLE_S, follower) == (365, 20)
+    follower.poll()
+
+    assert limits_after(SETTLE_S, Follower(tmp_path, None)) == (365, 20)
+    assert caplog.text.count("No space left") == 1
+
+
+@pytest.mark.parametrize(
+    "data", [b"", b'{"keep_days": "365"}', b'{"keep_days": 1.5}', b'{"keep_days": 99999}', b"\xff"]
+)
+def test_damaged_memory_deletes_nothing(tmp_path: Path, data: bytes, caplog: pytest.LogCaptureFixture) -> None:
+    Follower(tmp_path, WHOLE).poll()
+    path = tmp_path / "journals" / retention_settings.FILE
+    path.write_bytes(data)
+    follower = Follower(tmp_path, "[recording]\nkeep_days = 30\n")
+
+    assert limits_after(60, follower) is None
+    assert path.read_bytes() == data
+    assert "No history is deleted" in caplog.text
+    path.unlink()
+    assert limits_after(0, follower) == (30, 2)
+
+
+@pytest.mark.parametrize(
+    ("text", "age_s", "deletes"),
+    [(WHOLE, SETTLE_S + 1, True), (WHOLE, SETTLE_S - 1, False), (None, SETTLE_S + 1, True), (None, 1, False)],
+)
+def test_launch_counts_the_time_since_the_save(tmp_path: Path, text: str | None, age_s: float, deletes: bool) -> None:
+    path = Follower(tmp_path, text).file.path
+    changed_s = (path if text else tmp_path).stat().st_mtime
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(settings_follower, "time", Mock(time=lambda: changed_s + age_s))
+        follower = Follower(tmp_path, None)
+
+    assert (follower.retention().age_s < math.inf) is deletes
 
 
 @pytest.mark.skipif(os.name == "nt", reason="Windows has no time of the last status change")
-def test_copy_with_an_old_date_must_settle_too(file: SettingsFile) -> None:
-    os.utime(file.path, (0, 0))
-    assert deletes_nothing(limits_after(SETTLE_S - 1, file))
+@pytest.mark.parametrize("date_s", [0, 4e9], ids=["copied with its date", "from the future"])
+def test_wrong_date_neither_skips_nor_prolongs_the_wait(tmp_path: Path, date_s: float) -> None:
+    os.utime(Follower(tmp_path, WHOLE).file.path, (date_s, date_s))
+    follower = Follower(tmp_path, None)
 
-
-def test_date_in_the_future_does_not_stop_retention(file: SettingsFile) -> None:
-    assert limits_after(-DAY_S, file).age_s == 365 * DAY_S
-
-
-@pytest.mark.parametrize("folder", [".", "removed/too"])
-def test_missing_file_gives_the_defaults_only_if_it_stays_away(tmp_path: Path, folder: str) -> None:
-    file = SettingsFile(tmp_path / folder)
-
-    assert deletes_nothing(limits_after(SETTLE_S - 1, file, tmp_path))
-    assert limits_after(SETTLE_S + 1, file, tmp_path) == RetentionLimits()
+    assert limits_after(0, follower) is None
+    assert limits_after(SETTLE_S, follower) == (365, 20)

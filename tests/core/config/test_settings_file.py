@@ -91,7 +91,7 @@ def test_a_change_keeps_comments_order_and_formatting(tmp_path: Path) -> None:
         "",
         "# Much disk here.",
     ]
-    assert lines == [*preserved_lines, "[recording]"]
+    assert lines == [*preserved_lines, "[recording]", "keep_days = 7"]  # only a line can lower a limit
 
 
 def test_new_file_documents_all_settings(tmp_path: Path) -> None:

@@ -19,7 +19,6 @@ import pytest
 from filelock import FileLock
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.poll_rate import Throttle
@@ -30,6 +29,7 @@ from helios_gateway.gateway import Gateway, GatewayOptions
 from tests.e2e.etcd.conftest import create_cluster, etcd_version
 from tests.support.etcd.cluster import Cluster
 from tests.support.programs import needs, skip_unless_ci
+from tests.support.settings import settings_in
 from tests.support.waiting import until
 
 __all__ = ["create_cluster", "etcd_version"]
@@ -151,7 +151,7 @@ async def test_both_clients_survive_etcd_leader_kill(
     etcd = create_cluster(options=["--snapshot-count=5"])
     await etcd.start()
     addresses = tuple(parse_address(f"etcd://127.0.0.1:{member.port}") for member in etcd.members.values())
-    cluster = ObservedCluster(ClusterConfig("orders", addresses, Credentials()), SettingsFile(tmp_path), Throttle())
+    cluster = ObservedCluster(ClusterConfig("orders", addresses, Credentials()), settings_in(tmp_path), Throttle())
     gateway = Gateway({"orders": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=PORT, limits=Limits(uptime_s=0.5)))
     async with (
         gateway.serving(),

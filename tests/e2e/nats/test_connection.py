@@ -4,12 +4,12 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.sources.poll_rate import Throttle
 from helios_desktop.service.recorder.nats.connection_config import NatsConfig
 from helios_desktop.service.recorder.nats.coordinator import Coordinator
 from helios_system.tasks import in_background
 from tests.support.nats.processes import NatsServer
+from tests.support.settings import settings_in
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server
@@ -19,7 +19,7 @@ async def test_refused_login_is_redacted_and_retried(
     server: NatsServer, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     coordinator = Coordinator(
-        NatsConfig((f"nats://127.0.0.1:{server.port}",), "ada", "s3cret"), [], SettingsFile(tmp_path), "", Throttle()
+        NatsConfig((f"nats://127.0.0.1:{server.port}",), "ada", "s3cret"), [], settings_in(tmp_path), "", Throttle()
     )
     async with in_background(coordinator.run(), "coordinator"):
         await until(lambda: coordinator._nats.client.is_connected)

@@ -33,7 +33,7 @@ P99 = "latency:append_entries:p99"
 
 @pytest.fixture
 def stored(tmp_path: Path) -> LiveSettings:
-    return LiveSettings(SettingsFile(tmp_path))
+    return LiveSettings(SettingsFile(tmp_path), tmp_path / "journals")
 
 
 @pytest.fixture

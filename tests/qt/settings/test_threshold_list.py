@@ -1,7 +1,5 @@
 """The window lists the thresholds in Settings, and keeps them when their cluster is edited."""
 
-import math
-
 import pytest
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
@@ -9,7 +7,6 @@ from helios_desktop.core.model.threshold import Threshold
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.qt import user
 from tests.support.qt.fakes import FakeHost
-from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
 
@@ -17,25 +14,6 @@ pytestmark = pytest.mark.slow
 def save_prod(host: FakeHost, name: str, address: str) -> None:
     host.saved_clusters.save(SavedCluster(id="prod", name=name, addresses=(address,)))
     host.settings.saved_clusters_changed.emit()
-
-
-@pytest.mark.usefixtures("qapp")
-async def test_emptied_file_keeps_its_thresholds_until_it_settles(
-    host: FakeHost, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("helios_desktop.qt.live_settings._RECHECK_MS", 10)
-    monkeypatch.setattr("helios_desktop.core.config.settings_follower.SETTLE_S", math.inf)
-    settings = host.settings
-    settings.file.put_threshold(["prod"], "lag", Threshold(above=10))
-    settings.reload()
-    settings.watch(host.saved_clusters.path)
-
-    settings.file.path.write_text("")
-    await until(lambda: settings._follower.is_waiting)
-    assert settings.current.alerts.thresholds
-
-    monkeypatch.setattr("helios_desktop.core.config.settings_follower.SETTLE_S", 0)
-    await until(lambda: not settings.current.alerts.thresholds)
 
 
 async def test_list_and_remove(window: MainWindow, host: FakeHost) -> None:
@@ -64,4 +42,4 @@ async def test_threshold_survives_new_name_and_address(host: FakeHost) -> None:
 
     save_prod(host, "Orders", "raft9:8443")
 
-    assert host.settings.current.alerts.thresholds == {"raft1:8443": {}, "prod": {"lag": Threshold(above=10)}}
+    assert host.settings.current.alerts.thresholds == {"prod": {"lag": Threshold(above=10)}}

@@ -43,6 +43,7 @@ from helios_system.tasks import in_background
 from tests.core.alerts.receivers import Chat
 from tests.service.running_service import Manager
 from tests.support.gateway import log_in
+from tests.support.settings import settings_in
 from tests.support.systems import CONFIG_HOME, DATA_HOME, linux_systemd
 from tests.support.waiting import until
 
@@ -67,7 +68,7 @@ async def orders(
 
 @asynccontextmanager
 async def serving(folder: Path, *configs: ClusterConfig) -> AsyncIterator[Gateway]:
-    clusters = {config.name: ObservedCluster(config, SettingsFile(folder), Throttle()) for config in configs}
+    clusters = {config.name: ObservedCluster(config, settings_in(folder), Throttle()) for config in configs}
     gateway = Gateway(clusters, GatewayOptions(DEMO_ACCOUNTS, port=0), RecorderHealth(clusters, OverloadController()))
     async with gateway.serving():
         yield gateway
@@ -178,7 +179,7 @@ async def test_locked_journal_shows_in_systemd_page_and_heartbeat(
     monkeypatch.setenv("no_proxy", "*")
     other = JournalAppender(journal_of(orders, journal_folder()), describe_run(orders, make_clock()()))
     switch = Chat()
-    workload = workload_of({"orders": ObservedCluster(orders, SettingsFile(), Throttle())}, OverloadController())
+    workload = workload_of({"orders": ObservedCluster(orders, settings_in(), Throttle())}, OverloadController())
     gateway = Gateway(workload.clusters, GatewayOptions(DEMO_ACCOUNTS, port=0), workload.health)
     with closing(Manager(f"@helios-checks-{os.getpid()}")) as systemd:
         notifier = SystemdNotifier({"NOTIFY_SOCKET": systemd.path})
@@ -189,7 +190,6 @@ async def test_locked_journal_shows_in_systemd_page_and_heartbeat(
         async with switch.server, in_background(service.run(lambda: None), "service"):
             SettingsFile().put(("alerts", "heartbeat"), switch.url)
             await until(lambda: cluster_of(gateway).overview() is not None)
-            workload.on_reload()
             try:
                 while not (await systemd.result())[0].startswith("STATUS=orders: Not recording: Another process"):
                     pass

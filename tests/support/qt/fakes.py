@@ -28,7 +28,7 @@ class FakeHost:
     def __init__(self, folder: Path) -> None:
         self.saved_clusters = SavedClusters(folder)
         self.secrets = Secrets(lambda: None)
-        self.settings = LiveSettings(SettingsFile(folder))
+        self.settings = LiveSettings(SettingsFile(folder), folder / "journals")
         self.journals = folder / "journals"
         self.now_ns = 0
         self.mutes = Mutes(self.journals, lambda: self.now_ns, lambda: self.now_ns)

@@ -15,6 +15,7 @@ from typing import Final
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.x509 import X509, read_pem
 from helios_desktop.core.system.certificates import system_context
+from helios_desktop.core.system.files import file_version
 from helios_system.pem_files import MAX_PEM_BYTES, check_pem_file, check_pem_size
 
 HTTP_1: Final = "http/1.1"
@@ -78,7 +79,7 @@ class Tls:
         Raises:
             TrustError: The files cannot be loaded, and there is no earlier context.
         """
-        version = tuple(_version(path) for path in (self.ca_file, self.cert_file, self.key_file) if path)
+        version = tuple(file_version(Path(path)) for path in (self.ca_file, self.cert_file, self.key_file) if path)
         tried, context = self._contexts.get(protocol, (None, None))
         if context is None:
             context = self.load(protocol)
@@ -186,15 +187,6 @@ def _readable(path: str) -> Iterator[str]:
 def _pipe_content(path: str) -> bytes:
     with Path(path).open("rb") as pipe:
         return pipe.read(MAX_PEM_BYTES + 1)
-
-
-def _version(path: str) -> object:
-    """Return a fingerprint that changes when the file is modified or replaced, or a symlink is retargeted."""
-    try:
-        status = Path(path).stat()
-    except OSError, ValueError:
-        return None
-    return status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
 
 
 def client_certificate(tls: Tls) -> X509 | None:

@@ -7,7 +7,6 @@ import pytest
 
 from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
@@ -16,6 +15,7 @@ from helios_desktop.service.recorder.nats.assignment import Presence, WatchQuali
 from helios_desktop.service.recorder.nats.connection_config import NatsConfig
 from helios_desktop.service.recorder.nats.coordinator import EXPIRY_S, Coordinator
 from helios_desktop.service.recorder.nats.storage import pack
+from tests.support.settings import settings_in
 
 pytestmark = pytest.mark.slow  # the quick tier does not install the NATS client
 
@@ -25,7 +25,7 @@ KEY = "helios-orders"
 @pytest.fixture
 def coordinator(tmp_path: Path) -> Coordinator:
     config = ClusterConfig("orders", (parse_address("127.0.0.1:8080"),), Credentials("admin", "admin123"))
-    return Coordinator(NatsConfig(("nats://127.0.0.1:4222",)), [config], SettingsFile(tmp_path), "a", Throttle())
+    return Coordinator(NatsConfig(("nats://127.0.0.1:4222",)), [config], settings_in(tmp_path), "a", Throttle())
 
 
 def presence(level: Health, *, is_warm: bool = True) -> bytes:
