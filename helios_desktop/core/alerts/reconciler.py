@@ -16,7 +16,7 @@ Recorders also log the end of each problem within an alert, so that a recurrence
 
 import socket
 from collections import Counter
-from collections.abc import Collection, Hashable, Iterator
+from collections.abc import Callable, Collection, Hashable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
@@ -25,7 +25,7 @@ from msgspec.structs import replace
 from helios_desktop.core.alerts import notification_log
 from helios_desktop.core.alerts.alert import Alert, AlertKey, AlertProblem
 from helios_desktop.core.alerts.channels import AlertChannel
-from helios_desktop.core.alerts.conditions import THRESHOLD_REMOVED, Alerts, appears_resolved, ending_keys, is_reporting
+from helios_desktop.core.alerts.conditions import Alerts, appears_resolved, ending_keys, is_reporting
 from helios_desktop.core.alerts.notification_log import NotificationLog, SentAlert
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.settings import AlertKind
@@ -67,7 +67,7 @@ class AlertCheck:
         channels: The configured channels.
         has_lease: Whether this recorder sends the cluster's alerts; False for a standby.
         muted: The keys of muted alerts. Their entries get no updates, but can be resolved.
-        thresholds: The keys of the cluster's thresholds, or None if a recorder checks them instead of this process.
+        withdrawal_of: Returns the sentence that ends an alert without a recovery, or "" if it needs one.
     """
 
     cluster: str
@@ -79,7 +79,7 @@ class AlertCheck:
     channels: Collection[AlertChannel]
     has_lease: bool
     muted: Collection[AlertKey] = ()
-    thresholds: Collection[str] | None = None
+    withdrawal_of: Callable[[AlertKey], str] = lambda _key: ""
 
     def decides(self, kind: AlertKind) -> bool:
         """Return whether this recorder is responsible for sending alerts of this kind.
@@ -105,9 +105,9 @@ class AlertCheck:
 
     def with_unseen_end(self, entry: SentAlert, until_ns: EpochNs) -> SentAlert:
         """Resolve an entry whose end this recorder did not see."""
-        is_removed = entry.kind == "threshold" and self.thresholds is not None and entry.subject not in self.thresholds
-        text = f"{entry.active.text} {THRESHOLD_REMOVED}" if is_removed else entry.active.text
-        return notification_log.with_resolution(entry, text, until_ns, is_end_seen=False, is_withdrawn=is_removed)
+        withdrawal = self.withdrawal_of(entry.key)
+        text = f"{entry.active.text} {withdrawal}".rstrip()
+        return notification_log.with_resolution(entry, text, until_ns, is_end_seen=False, is_withdrawn=bool(withdrawal))
 
     def end_of(self, number: int | None) -> Alert | None:
         """Return the resolved alert with this sequence number, or None if there is no match or `number` is None."""

@@ -28,11 +28,11 @@ def with_breached_graphs(
         series: The keys of all known series.
     """
     all_graphs = list(graphs)
-    shown_lines = [_main_lines(graph, series) for graph in graphs]
+    shown_lines = [graph.main_lines(series, ClusterState()) for graph in graphs]
     for key, threshold in islice(thresholds.items(), MAX_BREACHED_GRAPHS):
         if (graph := threshold_graph(key, series)) is None:
             continue
-        lines = _main_lines(graph, series)
+        lines = graph.main_lines(series, ClusterState())
         if lines not in shown_lines:
             all_graphs.append(graph)
             shown_lines.append(lines)
@@ -45,11 +45,6 @@ def with_breached_graphs(
             latency_choice=graph.latency_choice,
         )
     return all_graphs
-
-
-def _main_lines(graph: GraphDefinition, series: Collection[SeriesKey]) -> Sequence[GraphLine]:
-    lines = graph.lines(series, ClusterState())
-    return [line for line in lines if not line.key.is_bound] or lines
 
 
 def plotted_series(store: SeriesSource, key: SeriesKey) -> SeriesLike | None:

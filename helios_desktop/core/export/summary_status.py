@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from helios_desktop.core.model.fault import EndReason, nodes_of
 from helios_desktop.core.model.health import ClusterHealth, Health, Writes
+from helios_desktop.core.model.threshold import CloseReason
 from helios_desktop.core.text.formatting import count_text, total_length_text
 from helios_desktop.core.text.sentences import as_sentence
 from helios_desktop.core.timeline.historical_health import fault_phrases, is_fault_or_outage
@@ -62,11 +63,13 @@ class StatusBuilder:
 
     def _unended_breaches(self) -> Iterator[str]:
         rows = [row for row in self._summary.breaches if row.end_ns is None or row.end_ns > self._end_ns]
-        removed_count = sum(row.breach.is_removed and row.until_ns <= self._end_ns for row in rows if row.breach)
-        if len(rows) > removed_count:
-            yield f"{breach_count_text(len(rows) - removed_count)} had no recorded end in this range."
-        if removed_count:
-            yield f"{count_text(removed_count, 'breached threshold')} had been removed."
+        reasons = [row.breach.reason for row in rows if row.breach and row.until_ns <= self._end_ns]
+        edits = {"removed": reasons.count(CloseReason.REMOVED), "changed": reasons.count(CloseReason.CHANGED)}
+        if unended_count := len(rows) - sum(edits.values()):
+            yield f"{breach_count_text(unended_count)} had no recorded end in this range."
+        for edit, count in edits.items():
+            if count:
+                yield f"{count_text(count, 'breached threshold')} had been {edit}."
 
     def _final_state(self, *, has_open_spike: bool) -> Iterator[str]:
         """Describe the cluster at the end of the range, when no fault or outage is ongoing."""

@@ -1,6 +1,7 @@
 """A user's limit for a graph, and a period in which the graph was beyond it."""
 
-from typing import Annotated
+from enum import StrEnum
+from typing import Annotated, Final
 
 import msgspec
 from msgspec import Meta, Struct
@@ -32,9 +33,35 @@ class Threshold(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=T
         """The side of the limit that is bad: `above` or `below`."""
         return "above" if self.below is None else "below"
 
+    def has_same_limit(self, other: Threshold) -> bool:
+        """Return whether the same values are beyond both thresholds."""
+        return (self.above, self.below) == (other.above, other.below)
+
     def excess(self, value: float) -> float:
         """Return by how much a value is beyond the limit. Zero or less means that it is within."""
         return value - self.limit if self.below is None else self.limit - value
+
+
+class CloseReason(StrEnum):
+    """The cause that closes a breach, other than its recovery. The values are stored."""
+
+    REMOVED = "removed"
+    CHANGED = "changed"
+    NO_VALUES = "no_values"
+    UNSUBSCRIBED = "unsubscribed"
+
+    @property
+    def sentence(self) -> str:
+        """The explanation for rows and alerts."""
+        return _SENTENCES[self]
+
+
+_SENTENCES: Final = {
+    CloseReason.REMOVED: "The threshold was removed.",
+    CloseReason.CHANGED: "The threshold was changed.",
+    CloseReason.NO_VALUES: "Its values stopped.",
+    CloseReason.UNSUBSCRIBED: "Its values stopped, because their subscription was switched off.",
+}
 
 
 class Breach(Struct, frozen=True, tag=True):
@@ -46,8 +73,9 @@ class Breach(Struct, frozen=True, tag=True):
         node: The node of the line with the `worst` value, or "".
         worst_ns: When the message with the `worst` value arrived.
         until_ns: When the graph returned within its limit, or None. Without `is_end_seen`, it is a lower bound.
-        is_closed: Whether the graph has stayed within its limit for long enough, or the threshold was removed.
-        is_removed: Whether it was closed because its threshold is no longer in the settings.
+        is_closed: Whether the graph has stayed within its limit for long enough, or `reason` has closed the breach.
+        reason: The cause that has closed the breach or is about to, or None for a recovery.
+        is_removed: The form in which 0.14.0 stored `CloseReason.REMOVED`. Read `reason` instead.
         unobserved_ns: The total time without data between its values beyond the limit.
     """
 
@@ -64,6 +92,11 @@ class Breach(Struct, frozen=True, tag=True):
     is_removed: bool = False
     worst_ns: EpochNs = 0
     unobserved_ns: DurationNs = 0
+    reason: CloseReason | None = None
+
+    def __post_init__(self) -> None:
+        if self.is_removed:  # ticks carry breaches too, and observations are never migrated
+            msgspec.structs.force_setattr(self, "reason", CloseReason.REMOVED)
 
     def summary(self, event_type: str = "") -> str:
         """Return a line like `Lag above 100: peak 412 on node2`."""

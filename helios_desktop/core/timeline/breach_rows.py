@@ -16,7 +16,6 @@ from helios_protocol.timestamps import EpochNs
 BREACH_TYPE: Final = "threshold_crossed"
 """Type of a breach's row, which replaces the row of the event that opens the breach."""
 BREACH_EVENT_TYPES: Final = frozenset({BREACH_TYPE, "threshold_ended"})
-_REMOVED: Final = "The threshold was removed."
 
 
 class BreachRowBuilder:
@@ -101,8 +100,8 @@ def _row(breach: Breach, last_ns: EpochNs, *, is_monitored: bool = False) -> Row
     else:
         duration = length_text(breach.since_ns, until_ns) if until_ns > breach.since_ns else ""
 
-    if breach.is_removed:
-        rest = _REMOVED
+    if breach.reason is not None:
+        rest = breach.reason.sentence
     elif is_end_missed:
         rest = END_UNKNOWN
     else:

@@ -2,6 +2,9 @@
 
 import random
 
+from helios_desktop.core.alerts.alerting import ClusterAlerting
+from helios_desktop.core.alerts.channels import notification_record
+from helios_desktop.core.alerts.notifier import Notifier
 from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.event import Event
@@ -90,6 +93,20 @@ class ThresholdCluster(ClusterWithMonitor):
         self.monitor.listen(self._collect)
         self.alerting.follow(self.monitor)
         self.live(*THREE)
+
+    def replace_alerting(self) -> None:
+        """Forget all alerts, as a new process does. Call `replace_monitor` next."""
+        self.alerting.stop()
+        self.notifier = Notifier(lambda: self.settings, None, is_muted=lambda: self.is_muted, now=lambda: self.clock)
+        self.alerting = ClusterAlerting(
+            lambda: self.settings, self.notifier, notify=self.notified.append, now=lambda: self.clock
+        )
+
+    @property
+    def resolution(self) -> str:
+        """The text that the webhook gets for the end of the only alert."""
+        (entry,) = self.notifier.shared_log.values()
+        return notification_record(entry.resolved)["text"]
 
     @property
     def statuses(self) -> list[str]:

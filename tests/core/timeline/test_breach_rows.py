@@ -12,7 +12,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import tick
-from helios_desktop.core.model.threshold import Breach, Threshold
+from helios_desktop.core.model.threshold import Breach, CloseReason, Threshold
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.timeline.breach_rows import BreachRowBuilder
 from helios_desktop.core.timeline.change_text import describe_change
@@ -98,7 +98,7 @@ def test_open_breach_is_ongoing_only_while_monitored(tmp_path: Path) -> None:
 def test_removed_threshold_is_named() -> None:
     driver = BreachDriver()
     driver.exceed(37)
-    driver.report(until_ns=driver.now_ns, is_closed=True, is_removed=True)
+    driver.report(until_ns=driver.now_ns, is_closed=True, reason=CloseReason.REMOVED)
 
     assert only_breach(build_live_timeline(driver.observations, every=100)).rest == "The threshold was removed."
 

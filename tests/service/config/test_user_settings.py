@@ -64,3 +64,15 @@ async def test_clusters_share_the_edits_and_survive_a_typo(
 
     assert "line 2: “command” must be" in caplog.text
     assert first.settings.alerts().command == "page"
+
+
+def test_check_config_warns_of_an_unknown_graph(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(platformdirs, "user_config_dir", lambda *_args, **_options: str(tmp_path))
+    SettingsFile().put_threshold(["localhost:8080"], "commit-rate", Threshold(below=1))
+    loaded = read_config(None, {}, {("cluster", "sources"): ConfigArgument("--cluster", ["localhost:8080"])})
+
+    check_sources(loaded, {}, SourceOptions())
+
+    assert "“commit-rate” cannot fire: no graph has this key. Did you mean “commit_rate”?" in caplog.text
