@@ -9,6 +9,7 @@ _GROUPED: Final = re.compile(r"[-+]?[1-9][0-9]{0,2}(,[0-9]{3})+(\.[0-9]+)?")
 _PLAIN: Final = re.compile(r"[-+]?([0-9]+[.,]?[0-9]*|[.,][0-9]+)([eE].+)?")
 _UNIT_SIZES: Final[tuple[dict[str, int], ...]] = (
     {"µs": 1, "ms": 10**3, "s": 10**6, "min": 60 * 10**6, "h": 3600 * 10**6, "days": 86_400 * 10**6},
+    {"days": 1, "day": 1, "d": 1, "week": 7, "weeks": 7, "year": 365, "years": 365},
     *(
         {prefix + unit: 1000**power for power, prefix in enumerate(("", "k", "M", "G", "T"))}
         for unit in ("", "B", "B/s")
@@ -52,9 +53,11 @@ def parse_number(text: str, minimum: float, maximum: float, *, unit: str = "", i
     if typed_unit and typed_unit != unit:
         converted = _convert(number, typed_unit, unit)
         if converted is not None and (not is_whole or converted == int(converted)):
-            advice = f"Type {plain_number_text(converted)}"
+            advice = f"Type {plain_number_text(converted)}, without “{typed_unit}”"
+        else:  # dropping the unit would give another amount
+            advice = f"Convert it to a {kind} in {unit}" if unit else f"Convert it to a plain {kind}"
         cause = f"this field is in {unit}" if unit else "this field has no unit"
-        raise NumberError(f"Wrong unit: {cause}. {advice}, without “{typed_unit}”.")
+        raise NumberError(f"Wrong unit: {cause}. {advice}.")
 
     # Even a fraction of zeros is refused, because 1.000 is a thousand in many countries.
     if is_whole and (number != int(number) or re.search("[.,]", digits)):

@@ -1,14 +1,18 @@
 """The Settings dialog asks once before a lower limit deletes history."""
 
+import sqlite3
 import time
+from contextlib import closing
 from pathlib import Path
 
 import pytest
+from PySide6.QtCore import QEvent
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QMessageBox, QWidget
 
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.retention import GIB
+from helios_desktop.core.monitor.journal_lookup import list_journals
 from helios_desktop.core.text.formatting import date_text
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.settings.settings_dialog import SettingsDialog
@@ -93,6 +97,27 @@ def test_remembered_limit_is_shown_and_can_be_reset(qapp: QApplication, live: Li
 
     assert relaunched.current.recording.keep_days == 7
     assert relaunched.file.read_values()[0] == {DAYS: 7}
+
+
+def test_recorders_journal_counts_too(dialog: SettingsDialog, live: LiveSettings) -> None:
+    with closing(sqlite3.connect(live.journals / "prod.journal")) as connection, connection:
+        connection.execute("INSERT OR REPLACE INTO meta VALUES ('places', '')")
+    assert [history.key.places for history in list_journals(live.journals)] == [frozenset()]
+
+    enter(dialog.rows[DAYS].control.widget, "15")
+
+    assert questions(dialog)
+
+
+def test_reset_replaces_the_question_about_the_typed_number(dialog: SettingsDialog, live: LiveSettings) -> None:
+    enter(dialog.rows[DAYS].control.widget, "3")
+    dialog.rows[DAYS].back.click()
+    QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
+    QApplication.processEvents()
+
+    assert [box.text() for box in dialog.findChildren(QMessageBox)] == ["Delete history beyond 7 days?"]
+    user.answer(dialog, "Delete history")
+    assert live.current.recording.keep_days == 7
 
 
 def test_lower_size_names_the_oldest_day(dialog: SettingsDialog, monkeypatch: pytest.MonkeyPatch) -> None:
