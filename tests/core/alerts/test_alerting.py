@@ -8,7 +8,7 @@ import pytest
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.observation import ClockChange, tick
 from helios_desktop.core.monitor.monitor import Monitor
-from tests.core.alerts.monitored_cluster import DAY, NIGHT, ClusterWithMonitor
+from tests.support.alerts.monitored_cluster import DAY, NIGHT, ClusterWithMonitor
 from tests.support.reducer_driver import NS
 
 NIGHTS = AlertSettings(quiet_hours="22:00-07:00")

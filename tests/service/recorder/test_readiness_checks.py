@@ -40,8 +40,8 @@ from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from helios_protocol.timestamps import NS
 from helios_system.tasks import in_background
-from tests.core.alerts.receivers import Chat
 from tests.service.running_service import Manager
+from tests.support.alerts.receivers import Chat
 from tests.support.gateway import log_in
 from tests.support.settings import settings_in
 from tests.support.systems import CONFIG_HOME, DATA_HOME, linux_systemd

@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 from helios_desktop.core.cluster.ingest.subscriptions import off_spans
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.member_report import RESTART_TOLERANCE_NS, Role, Sourced
-from helios_desktop.core.model.observation import CONNECTED, STATUS_PERIOD_NS
+from helios_desktop.core.model.observation import CONNECTED, RECEIVING, STATUS_PERIOD_NS
 from helios_protocol.messages import Latency, Metric, Stats
 from helios_protocol.timestamps import EpochNs
 from helios_protocol.topics import Topic
@@ -29,6 +29,13 @@ class SentMetric(NamedTuple):
 
     metric: Metric
     at_ns: EpochNs
+
+
+def is_reporting(observer: ObserverState) -> bool:
+    """Return whether a monitored server is connected, and either has fresh data or reports that its node is stopped."""
+    if observer.connection.phase not in RECEIVING:
+        return False
+    return not observer.freshness.is_stale or observer.report.stopped is not None
 
 
 def last_off_ns(state: ClusterState, topic: Topic | None) -> float:
