@@ -1,6 +1,6 @@
-"""Build one timeline row for each breach of a user's threshold."""
+"""Build one timeline row for each breach of a user's threshold, and the line that names the open ones."""
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Final
 
 from helios_desktop.core.cluster.state import ClusterState
@@ -8,6 +8,7 @@ from helios_desktop.core.model.event import sanitize_line
 from helios_desktop.core.model.event_types import EVENT_TYPES
 from helios_desktop.core.model.threshold import Breach
 from helios_desktop.core.text.formatting import age_text, length_text, minimum_text
+from helios_desktop.core.text.sentences import names_text
 from helios_desktop.core.timeline.breach_evidence import worst_range
 from helios_desktop.core.timeline.fault_rows import END_UNKNOWN
 from helios_desktop.core.timeline.row import Row, RowKind
@@ -16,6 +17,7 @@ from helios_protocol.timestamps import EpochNs
 BREACH_TYPE: Final = "threshold_crossed"
 """Type of a breach's row, which replaces the row of the event that opens the breach."""
 BREACH_EVENT_TYPES: Final = frozenset({BREACH_TYPE, "threshold_ended"})
+_MAX_NAMED: Final = 3
 
 
 class BreachRowBuilder:
@@ -86,6 +88,28 @@ class BreachRowBuilder:
             elif key not in keys:  # monitoring stopped, and the next run started without this state
                 yield _row(*self._at_run_ends.get(key, (breach, at_ns)))
             keys.add(key)
+
+
+def alerting_rows(state: ClusterState, now_ns: EpochNs) -> list[Row]:
+    """Return the rows of the open breaches that notify: those that are beyond their limit first, then the newest."""
+    rows = [_row(breach, now_ns, is_monitored=True) for breach in state.breaches.values() if breach.threshold.notify]
+    return sorted(rows, key=lambda row: (not row.is_lasting, -row.at_ns))
+
+
+def alerting_text(rows: Sequence[Row], max_named: int = _MAX_NAMED) -> str:
+    """Return a phrase like `Lag above 100 and Commits below 5/s (recovering)` for `alerting_rows`, or "" for none."""
+    titles = [_title_now(row.breach) for row in rows[:max_named] if row.breach is not None]
+    if len(rows) <= max_named:
+        return names_text(titles)
+    count = f"{len(rows)} thresholds crossed"
+    return count if max_named == 1 else f"{count}, including {names_text(titles)}"
+
+
+def _title_now(breach: Breach) -> str:
+    title = sanitize_line(breach.title)
+    if breach.until_ns is None:
+        return title
+    return f"{title} (recovering)" if breach.is_end_seen else f"{title} (not confirmed)"
 
 
 def _row(breach: Breach, last_ns: EpochNs, *, is_monitored: bool = False) -> Row:

@@ -22,7 +22,8 @@ let overview = null;
 export function clear() {
   overview = null;
   $("cluster").className = "";
-  for (const id of ["environment", "headline", "since", "detail", "problems", "members", "incidents"]) $(id).replaceChildren();
+  const texts = ["environment", "headline", "since", "detail", "breaches", "problems"];
+  for (const id of [...texts, "members", "incidents"]) $(id).replaceChildren();
   $("no-incidents").hidden = true;
   $("connection").textContent = "Connecting…";
 }
@@ -116,12 +117,13 @@ function incident({ id, since, is_open: isOpen, heading, lasted }, steps = [], h
 
 function show(data) {
   overview = data;
-  const { environment, health, headline, detail, problems = "", age } = overview;
+  const { environment, health, headline, detail, breaches = "", problems = "", age } = overview;
   const { members, incidents, advice, histories } = overview;
   $("cluster").className = health;
 
   const since = age && health === "healthy" ? `for ${age}` : age;
-  for (const [id, text] of Object.entries({ environment, headline, since, detail, problems })) setText($(id), text);
+  const texts = { environment, headline, since, detail, breaches, problems };
+  for (const [id, text] of Object.entries(texts)) setText($(id), text);
   update($("members"), members.map(member));
   update($("incidents"), incidents.map((one, at) => incident(one, advice[at], histories[at])));
   $("no-incidents").hidden = incidents.length > 0 || overview.is_reading;

@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.cluster.state import ClusterState
@@ -14,7 +15,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.threshold import Breach, CloseReason, Threshold
 from helios_desktop.core.recordings.saving import save
-from helios_desktop.core.timeline.breach_rows import BreachRowBuilder
+from helios_desktop.core.timeline.breach_rows import BreachRowBuilder, alerting_rows, alerting_text
 from helios_desktop.core.timeline.change_text import describe_change
 from helios_desktop.core.timeline.historical_health import historical_health
 from helios_desktop.core.timeline.row import Query, Row, RowKind
@@ -199,3 +200,14 @@ def test_minimum_duration_leaves_out_time_without_data():
 
     assert (row.duration, row.shortest_ns, row.duration_ns) == ("> 8\xa0s", 8 * NS, 20 * NS)
     assert row.rest == "No data for 12\xa0s of this period."
+
+
+def test_many_open_breaches_are_counted_and_the_newest_are_named() -> None:
+    breaches = {key: Breach(key, Threshold(above=1), key, since_ns, 2, "2") for since_ns, key in enumerate("abcde")}
+    breaches["e"] = replace(breaches["e"], until_ns=5, is_end_seen=True)
+
+    rows = alerting_rows(ClusterState(breaches=breaches), 9)
+
+    assert alerting_text(rows) == "5 thresholds crossed, including d, c and b"
+    assert alerting_text(rows[2:]) == "b, a and e (recovering)"
+    assert alerting_text([]) == ""
