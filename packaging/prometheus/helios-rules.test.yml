@@ -38,6 +38,73 @@ tests:
               description: The recorder's web page shows what happened, and to which member.
       - {eval_time: 200s, alertname: HeliosIncident}
 
+  - name: A threshold stays one alert across a takeover and two recorders
+    interval: 5s
+    input_series:
+      - series: 'helios_cluster_alert{instance="a", cluster="orders", kind="threshold", subject="lag"}'
+        values: _ 1x4 stale
+      - series: 'helios_cluster_alert{instance="b", cluster="orders", kind="threshold", subject="lag"}'
+        values: _x21 1x8 stale
+      - series: 'helios_cluster_alert{instance="c", cluster="orders", kind="threshold", subject="lag"}'
+        values: _x24 1x5 stale
+    alert_rule_test:
+      - {eval_time: 0s, alertname: HeliosAlert}
+      - eval_time: 5s
+        alertname: HeliosAlert
+        exp_alerts: &lag
+          - exp_labels: {cluster: orders, kind: threshold, subject: lag, severity: warning}
+            exp_annotations:
+              summary: "orders has an alert: threshold lag."
+              description: Open the recorder in Helios Desktop to see the details in the timeline.
+      - {eval_time: 100s, alertname: HeliosAlert, exp_alerts: *lag}
+      - {eval_time: 130s, alertname: HeliosAlert, exp_alerts: *lag}
+      - {eval_time: 230s, alertname: HeliosAlert, exp_alerts: *lag}
+      - {eval_time: 240s, alertname: HeliosAlert}
+
+  - name: Each threshold and each kind of event is an alert of its own
+    interval: 5s
+    input_series:
+      - series: 'helios_cluster_alert{cluster="orders", kind="threshold", subject="lag"}'
+        values: 1x2
+      - series: 'helios_cluster_alert{cluster="orders", kind="threshold", subject="metric:gauge:queue{shard=\"a\"}"}'
+        values: 1x2
+      - series: 'helios_cluster_alert{cluster="orders", kind="leader_change"}'
+        values: 1x2
+    alert_rule_test:
+      - eval_time: 5s
+        alertname: HeliosAlert
+        exp_alerts:
+          - exp_labels: {cluster: orders, kind: threshold, subject: lag, severity: warning}
+            exp_annotations:
+              summary: "orders has an alert: threshold lag."
+              description: Open the recorder in Helios Desktop to see the details in the timeline.
+          - exp_labels: {cluster: orders, kind: threshold, subject: 'metric:gauge:queue{shard="a"}', severity: warning}
+            exp_annotations:
+              summary: 'orders has an alert: threshold metric:gauge:queue{shard="a"}.'
+              description: Open the recorder in Helios Desktop to see the details in the timeline.
+          - exp_labels: {cluster: orders, kind: leader_change, severity: warning}
+            exp_annotations:
+              summary: "orders has an alert: leader_change."
+              description: Open the recorder in Helios Desktop to see the details in the timeline.
+
+  - name: The loss of a cluster's data is reported before its threshold resolves
+    interval: 5s
+    input_series:
+      - series: 'helios_cluster_alert{cluster="orders", kind="threshold", subject="lag"}'
+        values: 1x4 stale
+      - series: 'helios_gateway_observing{cluster="orders"}'
+        values: 1x4 0x30
+    alert_rule_test:
+      - {eval_time: 60s, alertname: HeliosAlert, exp_alerts: *lag}
+      - eval_time: 60s
+        alertname: HeliosNotObserving
+        exp_alerts:
+          - exp_labels: {cluster: orders, severity: critical}
+            exp_annotations:
+              summary: "The state of orders is unknown."
+              description: See the recorder's /readyz for the reason.
+      - {eval_time: 115s, alertname: HeliosAlert}
+
   - name: Writes that pause for an election raise no alert
     interval: 5s
     input_series:

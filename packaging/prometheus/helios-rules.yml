@@ -15,6 +15,14 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }} has an incident: {{ $labels.topic }}."
           description: The recorder's web page shows what happened, and to which member.
+      - alert: HeliosAlert
+        # Thresholds, and the kinds of event that the recorder's settings select. As above, there is no `for`, and the
+        # window bridges a takeover. It also lasts until HeliosNotObserving fires, if the cluster's state is unknown.
+        expr: max by (cluster, kind, subject) (max_over_time(helios_cluster_alert[90s:5s]))
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }} has an alert: {{ $labels.kind }}{{ with $labels.subject }} {{ . }}{{ end }}."
+          description: Open the recorder in Helios Desktop to see the details in the timeline.
       - alert: HeliosWritesStopped
         expr: max by (cluster) (helios_cluster_writes{state="stopped"}) == 1
         for: 10s

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+from helios_desktop.core.alerts.alert import AlertKey
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.incident import Incident
@@ -45,6 +46,7 @@ class ClusterReadiness:
         health: The cluster's health. May be stale while the cluster is not being observed.
         incidents: The open incidents, which may also be stale.
         alert_severities: The severity of each incident's active alert, by `Incident.subject`.
+        alert_keys: The kind and subject of each alert for `helios_cluster_alert`. They may also be stale.
         is_watched: Whether this recorder is monitoring the cluster.
         is_alerting: Whether this recorder sends the cluster's alerts.
     """
@@ -55,6 +57,7 @@ class ClusterReadiness:
     health: ClusterHealth = field(default_factory=ClusterHealth)
     incidents: tuple[Incident, ...] = ()
     alert_severities: Mapping[str, Severity] = field(default_factory=dict, kw_only=True)
+    alert_keys: tuple[AlertKey, ...] = field(default=(), kw_only=True)
     is_watched: bool = True
     is_alerting: bool = True
 

@@ -4,13 +4,17 @@ import random
 from unittest.mock import patch
 
 import pytest
+from msgspec.structs import replace
 
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.observation import ClockChange, tick
+from helios_desktop.core.model.threshold import Threshold
 from helios_desktop.core.monitor.monitor import Monitor
 from tests.support.alerts.monitored_cluster import DAY, NIGHT, ClusterWithMonitor
+from tests.support.alerts.threshold_cluster import QUEUE, ThresholdCluster, settings_with
 from tests.support.reducer_driver import NS
 
+ERRORS_TICKED = AlertSettings(kinds=frozenset({"server_error"}))
 NIGHTS = AlertSettings(quiet_hours="22:00-07:00")
 
 
@@ -99,3 +103,54 @@ def test_replaced_monitor_no_longer_triggers_checks() -> None:
         cluster.run(2)
 
     update.assert_not_called()
+
+
+def test_metric_has_threshold_until_it_is_resolved() -> None:
+    cluster = ThresholdCluster({QUEUE: Threshold(above=10, for_s=0)})
+
+    cluster.report(4, queue=20)
+    assert cluster.alerting.metric_keys == (("threshold", QUEUE),)
+
+    cluster.report(40, queue=1)
+    assert cluster.alerting.metric_keys == ()
+
+
+def test_metric_omits_threshold_that_does_not_notify() -> None:
+    cluster = ThresholdCluster({QUEUE: Threshold(above=10, for_s=0)})
+    cluster.report(4, queue=20)
+
+    cluster.settings = settings_with({QUEUE: Threshold(above=10, for_s=0, notify=False)})
+    cluster.report(3, queue=20)
+
+    assert QUEUE in cluster.state.breaches
+    assert cluster.alerting.metric_keys == ()
+
+
+@pytest.mark.parametrize(
+    ("settings", "is_exported"),
+    [
+        (AlertSettings(), False),
+        (ERRORS_TICKED, True),
+        (replace(ERRORS_TICKED, quiet_hours="11:00-13:00"), True),
+        (replace(ERRORS_TICKED, clusters={"prod": frozenset({"incident"})}), False),
+        (AlertSettings(clusters={"prod": ERRORS_TICKED.kinds}), True),
+        (AlertSettings(clusters={"other": ERRORS_TICKED.kinds}), False),
+    ],
+    ids=["unticked", "ticked", "quiet", "unticked here", "ticked here", "ticked elsewhere"],
+)
+def test_metric_has_only_ticked_events(settings: AlertSettings, *, is_exported: bool) -> None:
+    cluster = ClusterWithMonitor(settings)
+
+    cluster.frame("node2", "error", {"error": "Bad segment"})
+    cluster.run(2)
+
+    assert cluster.alerting.metric_keys == ((("server_error", ""),) if is_exported else ())
+
+
+def test_metric_omits_incidents() -> None:
+    cluster = ClusterWithMonitor(AlertSettings())
+
+    cluster.run(20, but=("node3",))
+
+    assert cluster.alerting.incident_severities
+    assert cluster.alerting.metric_keys == ()

@@ -32,9 +32,15 @@ HEALTH: Final = ClusterHealth(
     Health.DEGRADED, writes=Writes.WORKING, has_leader=True, term=7, tolerance=0, members=MEMBERS
 )
 STOPPED: Final = incident_of(subject="health", cause="stopped", since_ns=1, severity=Severity.WARNING)
+ODD_KEY: Final = 'metric:gauge:größe{path="C:\\new"} 1\nup'
 DUTIES: Final = ["helios_cluster_watched", "helios_cluster_alerting"]
 DEGRADED: Final = ClusterReadiness(
-    dict.fromkeys(Check, ""), {"webhook": 2}, HEALTH, (STOPPED, STOPPED), alert_severities={"health": Severity.WARNING}
+    dict.fromkeys(Check, ""),
+    {"webhook": 2},
+    HEALTH,
+    (STOPPED, STOPPED),
+    alert_severities={"health": Severity.WARNING},
+    alert_keys=(("threshold", "lag"), ("leader_change", "")),
 )
 
 
@@ -83,6 +89,8 @@ def test_health_is_exported() -> None:
         "helios_cluster_has_leader": 1,
         "helios_cluster_term": 7,
         "helios_cluster_open_incidents stopped warning health": 2,
+        "helios_cluster_alert threshold lag": 1,
+        "helios_cluster_alert leader_change ": 1,
         "helios_member_role a leader": 1,
         "helios_member_reachability a reachable": 1,
         "helios_member_reachability b unreachable": 1,
@@ -113,7 +121,7 @@ def test_ongoing_faults_have_alert_severity(alerts: dict[str, Severity], severit
 @pytest.mark.parametrize(
     "readiness",
     [
-        replace(DEGRADED, health=ClusterHealth(), incidents=()),
+        replace(DEGRADED, health=ClusterHealth(), incidents=(), alert_keys=()),
         replace(DEGRADED, checks={Check.OBSERVING: "No data."}),
     ],
     ids=["unknown", "old"],
@@ -122,6 +130,19 @@ def test_unknown_is_neither_zero_nor_the_last_value(readiness: ClusterReadiness)
     metrics = values(readiness)
     assert metrics["helios_gateway_observing"] == (not readiness.problems)
     assert [name for name in metrics if not name.startswith("helios_gateway_")] == DUTIES
+
+
+def test_threshold_key_is_escaped() -> None:
+    readiness = replace(DEGRADED, alert_keys=(("threshold", ODD_KEY),))
+
+    (sample,) = (sample for sample in samples(readiness) if sample.name == "helios_cluster_alert")
+
+    assert sample.labels == {"cluster": "orders", "kind": "threshold", "subject": ODD_KEY}
+
+
+@pytest.mark.real_server
+def test_prometheus_accepts_any_threshold_key() -> None:
+    promtool("check", "metrics", text=exposition(replace(DEGRADED, alert_keys=(("threshold", ODD_KEY),))))
 
 
 @pytest.mark.real_server
