@@ -7,12 +7,16 @@ import sys
 from pathlib import Path
 
 import pytest
+from aiohttp import web
 
 from helios_desktop.cli.commands.doctor import doctor, send_test_alert
 from helios_desktop.cli.diagnostics import DiagnosticStep
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.settings_file import SettingsFile
+from tests.support.alerts.receivers import KEY, Chat
+from tests.support.alerts.receivers import chat as chat  # noqa: PLC0414 - a fixture
+from tests.support.alerts.receivers import environment as environment  # noqa: PLC0414 - a fixture
 from tests.support.settings import Follower
 
 
@@ -125,3 +129,30 @@ async def test_test_alert_without_target_lists_settings_errors(settings: Setting
     with pytest.raises(CommandError, match=r"No alert webhook .* Line 2: “webhook” must be") as error:
         await send_test_alert(settings, as_json=False, out=io.StringIO())
     assert error.value.code is ExitCode.FAILURE
+
+
+async def test_test_alert_posts_a_heartbeat_without_a_channel(settings: SettingsFile, chat: Chat) -> None:
+    settings.put(("alerts", "heartbeat"), chat.url)
+    out = io.StringIO()
+
+    assert await send_test_alert(settings, as_json=False, out=out) == ExitCode.SUCCESS
+
+    assert len(chat.paths) == 1
+    assert chat.bodies.get_nowait() == {}
+    assert out.getvalue().startswith("✓ Heartbeat ")
+    assert "This arms the dead man's switch" in out.getvalue()
+    assert KEY not in out.getvalue()
+
+
+async def test_refused_heartbeat_fails_the_test_alert(settings: SettingsFile, chat: Chat) -> None:
+    settings.put(("alerts", "webhook"), chat.url)
+    settings.put(("alerts", "heartbeat"), chat.url)
+    chat.responses.extend([web.Response(), web.Response(status=404)])
+    out = io.StringIO()
+
+    assert await send_test_alert(settings, as_json=True, out=out) == ExitCode.FAILURE
+
+    records = [json.loads(line) for line in out.getvalue().splitlines()]
+    assert [(record["step"], record["outcome"]) for record in records] == [("webhook", "ok"), ("heartbeat", "failed")]
+    assert records[1]["text"] == "127.0.0.1 rejected the heartbeat (404 Not Found)."
+    assert KEY not in out.getvalue()

@@ -1,6 +1,6 @@
 """Deliver a single notification to a webhook or command. Scheduling and retries are handled by `Notifier`.
 
-Webhook URLs are secrets, since anyone who has one can post to the channel. Errors and logs include only the host.
+Webhook and heartbeat URLs are secrets, since anyone who has one can post to it. Errors and logs include only the host.
 """
 
 import asyncio
@@ -9,16 +9,17 @@ import os
 import re
 import shutil
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Awaitable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from enum import StrEnum
 from http import HTTPStatus
 from pathlib import Path
 from subprocess import STDOUT
-from typing import Annotated, Final, cast
+from typing import Annotated, Final, Literal, cast
 
 import msgspec
 from msgspec import Meta, Struct
+from msgspec.structs import replace
 from yarl import URL
 
 from helios_desktop.core.config.settings import AlertSettings
@@ -101,23 +102,27 @@ class AlertChannel(StrEnum):
     COMMAND = "command"
 
 
-def channel_name(channel: AlertChannel) -> str:
+Destination = AlertChannel | Literal["heartbeat"]
+"""A destination that can be tested. The heartbeat is not a channel, because it receives no alerts."""
+
+
+def channel_name(channel: Destination) -> str:
     """Return a channel's display name, such as "Webhook"."""
     return channel.capitalize()
 
 
 class ChannelResult(Struct, frozen=True):
-    """The result of sending a test notification to one channel.
+    """The result of sending a test notification to one channel, or a test heartbeat.
 
     Attributes:
-        step: The channel that was tested.
+        step: The destination that was tested.
         outcome: OK if the notification was delivered, otherwise FAILED.
         took_s: Duration of the attempt.
         text: User-facing result message.
-        advice: Suggested fix, or "".
+        advice: Suggested fix, a side effect of the test, or "".
     """
 
-    step: AlertChannel
+    step: Destination
     outcome: Outcome
     took_s: float
     text: str
@@ -140,6 +145,39 @@ class DeliveryError(Exception):
         self.cause = cause
         self.advice = advice
         self.retry_after_s = retry_after_s
+
+
+class _Wording(Struct, frozen=True, kw_only=True):
+    """The parts of an HTTP error message that differ between the webhook and the heartbeat.
+
+    Attributes:
+        setting: The name of the setting that contains the URL.
+        server: The noun for the receiver.
+        payload: The noun for what is posted.
+        url_advice: Advice for a client error.
+        body_advice: Advice for status 400 or 422, or "" if these are no sign of a problem with the body.
+    """
+
+    setting: str
+    server: str
+    payload: str
+    url_advice: str
+    body_advice: str = ""
+
+
+_WEBHOOK: Final = _Wording(
+    setting="webhook",
+    server="webhook",
+    payload="notification",
+    url_advice="Check the URL, and that the webhook still exists.",
+    body_advice="It may expect other JSON. For Discord, end the URL with /slack. Otherwise, use a command instead.",
+)
+_HEARTBEAT: Final = _Wording(
+    setting="heartbeat",
+    server="heartbeat service",
+    payload="heartbeat",
+    url_advice="Check the heartbeat URL, and that the dead man's switch still exists.",
+)
 
 
 def channels_of(settings: AlertSettings) -> dict[AlertChannel, str]:
@@ -170,17 +208,20 @@ async def deliver(channel: AlertChannel, settings: AlertSettings, notification: 
         record = notification_record(notification)
         if channel is AlertChannel.COMMAND:
             return await _run(target, record)
-        return await _post(target, {**record, "text": _for_chat(str(record["text"]))})
+        return await _post(target, {**record, "text": _for_chat(str(record["text"]))}, _WEBHOOK)
 
 
-async def send_heartbeat(url: str) -> None:
+async def send_heartbeat(url: str) -> str:
     """Post an empty JSON object to `url`, and wait for the response, without retrying.
+
+    Returns:
+        A user-facing confirmation, such as `Delivered to example.com.`
 
     Raises:
         DeliveryError: The request failed, timed out after 15 s, or the status was not 2xx.
     """
     with _hiding_internal_errors():
-        await _post(url, {})
+        return await _post(url, {}, _HEARTBEAT)
 
 
 @contextmanager
@@ -211,15 +252,28 @@ async def send_test(settings: AlertSettings) -> tuple[ChannelResult, ...]:
         since_ns=now_ns,
     )
 
-    async def result(channel: AlertChannel) -> ChannelResult:
-        started = time.perf_counter()
-        try:
-            text = await deliver(channel, settings, test)
-        except DeliveryError as error:
-            return ChannelResult(channel, Outcome.FAILED, time.perf_counter() - started, str(error), error.advice)
-        return ChannelResult(channel, Outcome.OK, time.perf_counter() - started, text)
+    attempts = (_result_of(channel, deliver(channel, settings, test)) for channel in channels_of(settings))
+    return tuple(await asyncio.gather(*attempts))
 
-    return tuple(await asyncio.gather(*map(result, channels_of(settings))))
+
+async def send_test_heartbeat(url: str) -> ChannelResult:
+    """Post one heartbeat, without retries. A failure is a FAILED result, not an exception.
+
+    This arms a new dead man's switch, which does not alert before its first heartbeat.
+    """
+    result = await _result_of("heartbeat", send_heartbeat(url))
+    if result.outcome is Outcome.FAILED:
+        return result
+    return replace(result, advice="This arms the dead man's switch: it will alert unless a recorder keeps posting.")
+
+
+async def _result_of(step: Destination, delivery: Awaitable[str]) -> ChannelResult:
+    started = time.perf_counter()
+    try:
+        text = await delivery
+    except DeliveryError as error:
+        return ChannelResult(step, Outcome.FAILED, time.perf_counter() - started, str(error), error.advice)
+    return ChannelResult(step, Outcome.OK, time.perf_counter() - started, text)
 
 
 def notification_record(notification: Notification) -> dict[str, str | int | None]:
@@ -269,8 +323,8 @@ def notification_record(notification: Notification) -> dict[str, str | int | Non
     }
 
 
-async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
-    """POST `record` to the webhook as JSON, and return a confirmation such as "Delivered to example.com".
+async def _post(target: str, record: Mapping[str, str | int | None], wording: _Wording) -> str:
+    """POST `record` to the URL `target` as JSON, and return a confirmation such as "Delivered to example.com".
 
     Redirects are treated as errors, so the body never reaches another host.
     """
@@ -283,10 +337,10 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
     from helios_desktop.core.sources.net.tls import SYSTEM_TLS  # noqa: PLC0415 - see above
 
     try:
-        url = URL(webhook)
+        url = URL(target)
         address = Address("https" if url.scheme == "https" else "http", url.host or "", url.port or 80)
     except ValueError:
-        raise DeliveryError("The webhook URL is invalid.", "Copy it again.", cause="invalid URL") from None
+        raise DeliveryError(f"The {wording.setting} URL is invalid.", "Copy it again.", cause="invalid URL") from None
 
     body = msgspec.json.encode(record)
     proxy = None
@@ -313,11 +367,11 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
         failure = failure_of_request(error, address, proxy)
     else:
         if proxy is None or status != HTTPStatus.PROXY_AUTHENTICATION_REQUIRED:
-            _check_status(address.host, status, retry_after_s, proxy_suffix(proxy))
+            _check_status(address.host, status, retry_after_s, route=proxy_suffix(proxy), wording=wording)
             return f"Delivered to {address.host}."
         failure = proxy.refusal(status)
 
-    message = failure.message("webhook")
+    message = failure.message(wording.server)
     cause = cause_text(failure.cause)
     if failure.cause is Cause.TLS:
         advice = "Check the URL. If the certificate is from your own CA, set SSL_CERT_FILE to its file."
@@ -332,14 +386,15 @@ def _for_chat(text: str) -> str:
     return _CHAT_MARKUP.sub("\\g<0>\u200b", text).translate(_CHAT_ESCAPES)
 
 
-def _check_status(host: str, status: int, retry_after_s: float, route: str) -> None:
-    """Raise `DeliveryError` if a webhook's response status is not 2xx.
+def _check_status(host: str, status: int, retry_after_s: float, *, route: str, wording: _Wording) -> None:
+    """Raise `DeliveryError` if a response status is not 2xx.
 
     Args:
-        host: The webhook's host, for the error message.
+        host: The receiver's host, for the error message.
         status: The HTTP status code.
         retry_after_s: The response's Retry-After delay, or 0. Attached to the error if the failure is temporary.
         route: Detail for the error message, such as ", through the proxy in https_proxy", or "" without a proxy.
+        wording: The nouns and advice for the error message.
     """
     if 200 <= status < 300:
         return
@@ -348,13 +403,18 @@ def _check_status(host: str, status: int, retry_after_s: float, route: str) -> N
     answer = status_text(status) + route
     cause = f"HTTP {status}"
     if 300 <= status < 400:
-        advice = "Use the URL of that address. If it is a proxy's login page, ask for an exception for the webhook."
+        advice = (
+            "Use the URL of that address. "
+            f"If it is a proxy's login page, ask for an exception for the {wording.server}."
+        )
         raise DeliveryError(f"{host} redirects to another address ({answer}).", advice, cause=cause)
     if status >= 500 or status in {_REQUEST_TIMEOUT, TOO_MANY_REQUESTS}:
-        summary = f"{host} cannot accept the notification now ({answer})."
+        summary = f"{host} cannot accept the {wording.payload} now ({answer})."
         raise DeliveryError(summary, "If this continues, check that server.", retry_after_s, cause=cause)
-    advice = "Check the URL, and that the webhook still exists."
-    raise DeliveryError(f"{host} rejected the notification ({answer}).", advice, cause=cause)
+    if wording.body_advice and status in {HTTPStatus.BAD_REQUEST, HTTPStatus.UNPROCESSABLE_CONTENT}:
+        summary = f"{host} refused the body of the {wording.payload} ({answer})."
+        raise DeliveryError(summary, wording.body_advice, cause=cause)
+    raise DeliveryError(f"{host} rejected the {wording.payload} ({answer}).", wording.url_advice, cause=cause)
 
 
 class _CommandProtocol(asyncio.SubprocessProtocol):

@@ -22,6 +22,7 @@ from helios_desktop.core.alerts.delivery.channels import (
     deliver,
     notification_record,
     send_test,
+    send_test_heartbeat,
 )
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.event_types import Severity
@@ -30,6 +31,7 @@ from helios_protocol.timestamps import NS, parse_timestamp
 from tests.support.alerts.receivers import KEY, Chat, python
 from tests.support.alerts.receivers import chat as chat  # noqa: PLC0414 - a fixture
 from tests.support.alerts.receivers import environment as environment  # noqa: PLC0414 - a fixture
+from tests.support.etcd.cluster import free_port
 from tests.support.programs import import_uvloop
 from tests.support.systems import NO_SUCH_FILE, posix_files, posix_shell
 from tests.support.waiting import DEADLINE_S
@@ -91,6 +93,46 @@ async def test_redirect_is_not_followed(chat: Chat) -> None:
     assert result.outcome == Outcome.FAILED
     assert result.text == "127.0.0.1 redirects to another address (307 Temporary Redirect)."
     assert len(chat.paths) == 1
+
+
+@pytest.mark.parametrize("status", [400, 422])
+async def test_refused_body_is_not_blamed_on_the_url(chat: Chat, status: int) -> None:
+    chat.responses.append(web.Response(status=status, text=KEY))
+
+    result = await result_of_test(AlertSettings(webhook=chat.url))
+
+    assert result.text.startswith(f"127.0.0.1 refused the body of the notification ({status} ")
+    assert result.advice.startswith("It may expect other JSON.")
+    assert KEY not in repr(result)
+
+
+@pytest.mark.parametrize("status", [401, 403, 404, 410])
+async def test_other_client_errors_point_to_the_url(chat: Chat, status: int) -> None:
+    chat.responses.append(web.Response(status=status))
+
+    result = await result_of_test(AlertSettings(webhook=chat.url))
+
+    assert result.advice == "Check the URL, and that the webhook still exists."
+
+
+@pytest.mark.parametrize("status", [307, 400, 404, 503])
+async def test_refused_heartbeat_is_called_a_heartbeat(chat: Chat, status: int) -> None:
+    chat.responses.append(web.Response(status=status, text=KEY))
+
+    result = await send_test_heartbeat(chat.url)
+
+    assert result.outcome is Outcome.FAILED
+    assert "heartbeat" in result.text + result.advice
+    assert not re.search(f"webhook|notification|body|arms|{KEY}", result.text + result.advice)
+
+
+@pytest.mark.parametrize("port", [0, 99999], ids=["closed", "invalid"])
+async def test_unreachable_heartbeat_is_called_a_heartbeat(port: int) -> None:
+    result = await send_test_heartbeat(f"http://127.0.0.1:{port or free_port()}/{KEY}")
+
+    assert result.outcome is Outcome.FAILED
+    assert "heartbeat" in result.text + result.advice
+    assert not re.search(f"webhook|{KEY}", repr(result))
 
 
 async def test_webhook_goes_through_the_proxy_from_the_environment(chat: Chat, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -69,7 +69,7 @@ async def test_failing_webhook_is_retried_for_as_long_as_it_takes(chat: Chat, ca
         cluster.run(40)
         await until(lambda: sum(cluster.slept_s) > 900)
         (problem,) = cluster.notifier.problems
-        assert problem.startswith("Webhook: 127.0.0.1 rejected the notification (400 Bad Request).")
+        assert problem.startswith("Webhook: 127.0.0.1 refused the body of the notification (400 Bad Request).")
         chat.rejected = None
         assert statuses(await delivered(cluster, chat))[-2:] == ["active", "resolved"]
         assert cluster.notifier.problems == ()
