@@ -21,6 +21,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_protocol.topics import ALL_TOPICS, Topic
+from tests.support.settings import settings_in
 
 OBSERVER = "gw:8080"
 START_NS = 1_705_314_600_123_456_789
@@ -107,7 +108,7 @@ def cluster_of(*script: Observation | str, gateways: str = OBSERVER) -> Scripted
         return monitor
 
     config = ClusterConfig("Test", parse_addresses(gateways), Credentials("ops", "hunter2"))
-    cluster = ScriptedCluster(config, lambda: START_NS, make_monitor)
+    cluster = ScriptedCluster(config, lambda: START_NS, make_monitor, settings_in())
     return cluster
 
 

@@ -107,7 +107,7 @@ def test_check_outside_the_unit_needs_no_password(
 ) -> None:
     save_prod(tmp_path, address)
 
-    check(tmp_path / "gateway.toml", 'sources = ["prod"]\nnats = "nats://ada@127.0.0.1:2"')
+    check(tmp_path / "gateway.toml", 'sources = ["prod"]')
 
     assert "credential prod.password or prod.token" in caplog.text
 

@@ -11,7 +11,6 @@ from helios_desktop.core.alerts.alert import Alert
 from helios_desktop.core.alerts.delivery.channels import AlertChannel, DeliveryError, Notification
 from helios_desktop.core.alerts.delivery.notification_log import NotificationLog, create_entry, with_channels
 from helios_desktop.core.alerts.delivery.notifier import Notifier
-from helios_desktop.core.alerts.detection.thresholds import THRESHOLD_REMOVED
 from helios_desktop.core.alerts.lifecycle import UNSEEN_END_CHECKS
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.event_types import Severity
@@ -105,4 +104,4 @@ def test_threshold_removed_between_runs_is_resolved_with_that_reason(is_relayed:
 
     (entry,) = cluster.notifier.shared_log.values()
     assert entry.resolved is not None
-    assert entry.resolved.text.endswith(THRESHOLD_REMOVED) is not is_relayed
+    assert entry.resolved.text.endswith("The threshold was removed.") is not is_relayed
