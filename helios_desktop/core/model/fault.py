@@ -28,6 +28,7 @@ class EndReason(StrEnum):
     RECOVERED = "recovered"  # reports show normal operation again
     RESTARTED = "restarted"  # recovered with a new process
     REMOVED = "removed"  # the affected members were removed from the cluster
+    EXPECTED = "expected"  # the user has said that it is no fault
     EXPIRED = "expired"  # the fault is irreversible and has been reported for long enough
 
 
