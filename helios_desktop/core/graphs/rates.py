@@ -31,11 +31,13 @@ class Rates(NamedTuple):
             first, and is backfilled with the late message's rate once the message arrives.
         covered: The series for computing the baseline. Each rate applies to the interval leading up to its message.
             After the last message, the rate is 0 if another message is overdue.
+        is_last_a_floor: Whether the last message's rate covers only part of a window, and may be too low.
     """
 
     sent: Samples
     shown: Samples
     covered: Samples
+    is_last_a_floor: bool = False
 
 
 def counter_rates(counter: SeriesLike, delays: SeriesLike) -> Rates:
@@ -78,6 +80,7 @@ def counter_rates(counter: SeriesLike, delays: SeriesLike) -> Rates:
         sent=_steps(times_s, overdue_s, rates),
         shown=_steps(_interleave(times_s, overdue_s), _interleave(overdue_s, ends_s), _interleave(rates, quiet_rates)),
         covered=_steps(times_s, ends_s, next_rates),
+        is_last_a_floor=not is_full[-1],
     )
 
 

@@ -5,7 +5,14 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.graphs.definitions import COUNTS, GraphDefinition, GraphLine, node_name_of, threshold_graph
+from helios_desktop.core.graphs.definitions import (
+    COUNTS,
+    LATENCY,
+    GraphDefinition,
+    GraphLine,
+    node_name_of,
+    threshold_graph,
+)
 from helios_desktop.core.graphs.rates import counter_rates
 from helios_desktop.core.graphs.samples import FRESH_S, SAME_TIME_S, held_until_s
 from helios_desktop.core.projection.history.series import Series, SeriesKey, SeriesLike
@@ -17,6 +24,7 @@ _RATE_HISTORY_S: Final = 15.0
 """Time before a counter's new samples that is read as well. It must exceed the window of a rate."""
 _SETTLED_S: Final = 90.0
 """Age from which a gauge counts as confirmed. A server need not repeat one that is stuck."""
+_RARE_RPCS: Final = (f"{LATENCY}:request_vote:", f"{LATENCY}:install_snapshot:")
 
 
 class _Step(NamedTuple):
@@ -25,6 +33,7 @@ class _Step(NamedTuple):
     since_s: float
     until_s: float
     value: float
+    is_floor: bool
 
 
 class Reading(NamedTuple):
@@ -36,6 +45,7 @@ class Reading(NamedTuple):
         known_ns: The last time at which the value is known to have applied.
         confirmed_ns: The same for *For at least*, which one message without a successor must not satisfy.
         is_current: Whether the value is new or still valid. If not, it is the last one of a line without data.
+        is_floor: Whether the true value may be higher, as with a rate in the first seconds of a connection.
     """
 
     node: str
@@ -44,6 +54,7 @@ class Reading(NamedTuple):
     known_ns: EpochNs
     confirmed_ns: EpochNs
     is_current: bool
+    is_floor: bool
 
 
 class GraphReader:
@@ -56,6 +67,11 @@ class GraphReader:
         self._layout: object = None
         self._lines: list[GraphLine] = []
         self._steps: dict[SeriesKey, tuple[int, list[_Step]]] = {}
+
+    @property
+    def may_be_idle(self) -> bool:
+        """Whether the graph can be without data until something happens: a vote, or a counter's next change."""
+        return self._key.startswith(_RARE_RPCS) or any(line.key.kind == "counter" for line in self._lines)
 
     def read(self, store: SeriesStore, state: ClusterState, since_ns: EpochNs) -> list[Reading]:
         """Return the last value of each line, and any others that arrived after `since_ns`."""
@@ -98,15 +114,20 @@ class GraphReader:
                 known_ns=round(known_s * NS),
                 confirmed_ns=round((known_s if is_settled else step.since_s) * NS),
                 is_current=step.since_s > since_s or state.now_ns / NS < step.until_s,
+                is_floor=step.is_floor,
             )
 
 
 def _recent_steps(key: SeriesKey, series: Series, store: SeriesStore, since_s: float) -> list[_Step]:
     samples: SeriesLike
+    floor_s = math.nan
     if key.kind == "counter":
         totals = series.recent(since_s - _RATE_HISTORY_S)
         delays = store.get(SeriesKey("delay", "", "value", key.observer)) or Series()
-        samples = counter_rates(totals, delays.recent(totals.times_s[0])).shown
+        rates = counter_rates(totals, delays.recent(totals.times_s[0]))
+        samples = rates.shown
+        if rates.is_last_a_floor:
+            floor_s = totals.times_s[-1]
     else:
         samples = series.recent(since_s)
 
@@ -114,7 +135,8 @@ def _recent_steps(key: SeriesKey, series: Series, store: SeriesStore, since_s: f
     if key.kind == "rpc_range" and key.is_state:
         # The graph holds a reported average for as long as statuses arrive, but they do not confirm it.
         ends_s = ends_s.clip(max=max(series.overdue_s, series.last_s + FRESH_S) + SAME_TIME_S)
-    return list(map(_Step, samples.times_s.tolist(), ends_s.tolist(), samples.values.tolist(), strict=True))
+    columns = samples.times_s, ends_s, samples.values, samples.times_s == floor_s
+    return list(map(_Step, *(column.tolist() for column in columns), strict=True))
 
 
 def _last_report_ns(state: ClusterState, server: str) -> EpochNs:

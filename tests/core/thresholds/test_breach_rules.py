@@ -23,8 +23,7 @@ TICK_S: Final = 2
 GAP_S: Final = 20
 CALM_S: Final = 30
 LOST_S: Final = 300
-RATE_PERIODS_S: Final = (6,)
-"""Shorter periods break the rules after each reconnect: see `test_frequent_counter_with_lower_limit`."""
+RATE_PERIODS_S: Final = (2, 4, 6)
 
 # An edit switches between the two limits. The three ranges of load are within both, between them and beyond both.
 LIMITS: Final = (100, 200)
@@ -424,7 +423,6 @@ def test_breach_rules_in_long_runs(subject: str, seed: int) -> None:
     play(SUBJECTS[subject], seed, phase_count=12)
 
 
-@pytest.mark.xfail(raises=AssertionError, reason="A connection's first rate is too low")
 def test_frequent_counter_with_lower_limit() -> None:
     """Two messages that are 2 s apart must not be read as the growth of a full 5 s window."""
     run = RandomRun(Subject(ERRORS, "below", periods_s=(2,)), seed=0, for_s=0)

@@ -350,7 +350,7 @@ def test_member_whose_values_stop_did_not_recover(outage_s: int) -> None:
     cluster.wait(outage_s)
     cluster.live(*THREE)
 
-    cluster.report(290 - outage_s, queue=10)
+    cluster.report(290, queue=10)
     assert cluster.statuses == ["active"]
     cluster.report(50, queue=10)
 
@@ -428,6 +428,47 @@ def test_threshold_without_data_is_logged_once(caplog: pytest.LogCaptureFixture)
     for warning, (key, ending) in zip(warnings, advice.items(), strict=True):
         assert warning.startswith(f"The threshold “{key}” has had no data for a minute")
         assert warning.endswith(ending)
+
+
+def test_idle_counter_and_votes_are_not_reported_as_dead() -> None:
+    cluster = ThresholdCluster(dict.fromkeys([ERRORS, "latency:request_vote:p99", QUEUE], ABOVE_100))
+    warnings: list[str] = []
+    cluster.alerting.thresholds.on_warning = warnings.append
+    cluster.report(1, errors=0)
+
+    cluster.report(70)
+
+    assert [QUEUE in warning for warning in warnings] == [True]
+
+
+def test_member_whose_values_return_late_after_an_outage_keeps_its_alert() -> None:
+    cluster = ThresholdCluster({QUEUE: ABOVE_100})
+    cluster.report(3, queue=500)
+    cluster.now_ns += 600 * NS
+    cluster.replace_monitor(resumes=True)
+
+    for _message in range(10):
+        cluster.send("node2", queue=5)
+        cluster.report(5)
+    cluster.report(3, queue=500)
+
+    assert cluster.statuses == ["active"]
+
+
+def test_raised_limit_keeps_the_alert_while_the_worst_member_is_away() -> None:
+    cluster = ThresholdCluster({QUEUE: ABOVE_100})
+    cluster.report(3, queue=500)
+    cluster.phase("node1", Phase.BACKOFF)
+    cluster.settings = settings_with({QUEUE: Threshold(above=200)})
+
+    for _message in range(2):
+        cluster.send("node2", queue=150)
+        cluster.report(5, nodes=("node2", "node3"))
+    cluster.live("node1")
+    cluster.report(3, queue=500)
+
+    assert cluster.statuses == ["active"]
+    assert [breach.reason for breach in cluster.closed] == [CloseReason.CHANGED]
 
 
 @pytest.mark.slow
