@@ -8,6 +8,7 @@ from itertools import pairwise, takewhile
 from statistics import fmean, median_low
 from typing import Final
 
+from helios_desktop.core.diagnosis.health.applying import has_unapplied_writes
 from helios_desktop.core.diagnosis.health.evidence import MEASUREMENT_VALID_NS, Evidence
 from helios_desktop.core.diagnosis.health.leader import is_reported_stopped
 from helios_desktop.core.model.health import Writes
@@ -99,6 +100,8 @@ def is_behind(evidence: Evidence, node: str) -> bool:
     statuses = statuses_of(evidence, node)[-3:]
     if len(statuses) < 3 or statuses[-1].applied_index is None:
         return False
+    if statuses[0].unapplied and not has_unapplied_writes(evidence, statuses[0]):
+        return False  # only a new leader's empty entry was waiting
 
     has_waited = all((after.applied_index or 0) < (before.commit_index or 0) for before, after in pairwise(statuses))
     work_s = 0.05 if evidence.state.health.writes is Writes.SLOW else 0.15  # hysteresis, to avoid flapping
@@ -297,7 +300,9 @@ def _why_not_applying(evidence: Evidence, node: str) -> str:
     unchanged = unchanged_statuses(statuses_of(evidence, node), "applied_index")
     if _unchanged_for_ns(evidence, unchanged) < evidence.scale_duration(BLOCKED_NS):
         return ""
-    if (unchanged[0].unapplied and unchanged[1].unapplied) or measured_twice(evidence, node, "pending"):
+    # A Helios node's backlog is evaluated for the whole cluster, in `applying.py`.
+    has_backlog = evidence.state.writes.applied is None and unchanged[0].unapplied and unchanged[1].unapplied
+    if has_backlog or measured_twice(evidence, node, "pending"):
         return "is not applying pending writes"
     if unchanged[0].role is Role.LEADER:
         return "has no majority" if _has_lost_majority(evidence, node) else ""
@@ -364,4 +369,4 @@ def has_pending_writes(evidence: Evidence, node: str) -> bool:
     statuses = statuses_of(evidence, node)[-2:]
     if len(statuses) == 1:
         return statuses[0].role is Role.LEADER and bool(statuses[0].uncommitted)
-    return len(statuses) == 2 and all(status.unapplied for status in statuses)
+    return len(statuses) == 2 and all(has_unapplied_writes(evidence, status) for status in statuses)

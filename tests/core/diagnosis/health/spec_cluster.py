@@ -28,14 +28,15 @@ class FakeSpecCluster(ReducerDriver):
         *,
         writes: int = 50,
         failing: Collection[str] = (),
+        monitored: Collection[str] = (),
     ) -> None:
-        super().__init__(*map(address_of, nodes))
+        super().__init__(*map(address_of, monitored or nodes))
         self.nodes = nodes
         self.spell = spell
         self.writes = writes
         self.commit = 100
         self.own: dict[str, dict[str, Any]] = {node: {} for node in nodes}
-        self.silent: set[str] = set()
+        self.silent = set(nodes) - set(monitored or nodes)
         self.failing = set(failing)
         self.run(30)
 

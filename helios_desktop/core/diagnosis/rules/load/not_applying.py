@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import Final
 
+from helios_desktop.core.diagnosis.health.applying import has_unapplied_writes
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.rule import ON_HOST, Rule, Step, is_participating
 from helios_desktop.core.diagnosis.rules.statuses import trailing_run
@@ -15,18 +16,24 @@ _STUCK_NS: Final = 9 * NS // 2
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:
+    applied = context.state.writes.applied
     for node, observer in context.evidence.valid_observers.items():
         report = observer.report
         status = context.evidence.status(node)
-        if status is None or not status.unapplied or not report.statuses:
+        if status is None or not report.statuses:
+            continue
+        if not all(has_unapplied_writes(context.evidence, recent) for recent in report.statuses[-2:]):
             continue
         stuck = trailing_run(report, lambda status: (status.applied_index, status.unapplied > 0))
         if len(stuck) > 2 and status.after_ns - stuck[0].at_ns >= context.evidence.scale_duration(_STUCK_NS):
+            since_ns = stuck[0].after_ns
+            if context.writes.is_hung and applied is not None:
+                since_ns = min(since_ns, applied.waiting_ns)  # the members report in turn, but all caused the outage
             yield Finding(
                 nodes=(node,),
                 text=f"{node} has applied none of the committed entries after {status.applied_index}.",
                 evidence=report.last_report,
-                since_ns=stuck[0].after_ns,
+                since_ns=since_ns,
                 detail=f"{count_text(status.unapplied)} behind",
                 value=status.unapplied,
             )
