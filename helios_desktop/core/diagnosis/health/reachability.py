@@ -29,7 +29,7 @@ def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, Memb
     }
 
     members = {node: _keep_lost(member, evidence) for node, member in current_health.items()}
-    lost = {node: _checked_ns(member) for node, member in members.items() if member.is_lost}
+    lost = {node: (member.since_ns or 0, _checked_ns(member)) for node, member in members.items() if member.is_lost}
     if is_any_back(lost, evidence):
         members = {node: members[node] if member.is_lost else member for node, member in current_health.items()}
 
