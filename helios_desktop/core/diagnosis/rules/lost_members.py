@@ -72,6 +72,32 @@ def lost_members(context: RuleContext, reachability: Reachability = Reachability
             yield member
 
 
+def unresponsive_members(context: RuleContext) -> Iterator[MemberHealth]:
+    """Yield the unreachable members for a rule that says that they are not running, or not responding at all.
+
+    A member that kept reporting after it was lost, for example while it was partitioned, is dated from its last status.
+    """
+    evidence = context.evidence
+    for member in lost_members(context):
+        observer = evidence.observers.get(member.id)
+        status = None if observer is None else observer.report.status
+        if status and member.since_ns and status.at_ns > member.since_ns + evidence.capabilities.contact_timeout_ns:
+            yield replace(member, since_ns=status.at_ns)
+        else:
+            yield member
+
+
+def partitioned_members(context: RuleContext) -> Iterator[MemberHealth]:
+    """Yield the partitioned members. One that was down or frozen earlier in the same loss is dated from its return."""
+    for member in lost_members(context, Reachability.PARTITIONED):
+        own_spans = (span for span in context.state.recent_findings if span.node == member.id)
+        returned_ns = max((span.until_ns for span in own_spans if span.cause in {"stopped", "frozen"}), default=0)
+        if member.since_ns and returned_ns > member.since_ns:
+            yield replace(member, since_ns=returned_ns)
+        else:
+            yield member
+
+
 def loss_finding(member: MemberHealth, text: str, *, is_probable: bool = False, clue: Clue | None = None) -> Finding:
     """Create a finding for a lost member.
 

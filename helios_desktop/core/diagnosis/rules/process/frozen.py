@@ -8,7 +8,7 @@ network can look the same.
 from collections.abc import Iterator
 
 from helios_desktop.core.diagnosis.rules.context import RuleContext
-from helios_desktop.core.diagnosis.rules.lost_members import loss_finding, lost_members, retrospective_findings
+from helios_desktop.core.diagnosis.rules.lost_members import loss_finding, retrospective_findings, unresponsive_members
 from helios_desktop.core.diagnosis.rules.rule import ON_HOST, SILENCE, Rule, Step, has_recovered
 from helios_desktop.core.model.fault import Clue
 from helios_desktop.core.model.health import Finding
@@ -16,7 +16,7 @@ from helios_desktop.core.model.observation import Cause
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:
-    for member in lost_members(context):
+    for member in unresponsive_members(context):
         observer = context.evidence.observers.get(member.id)
         if observer and observer.connection.cause is Cause.NO_RESPONSE and not _is_starting(context, member.id):
             text = f"{member.id} is timing out rather than refusing connections."

@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.diagnosis.rules.context import RuleContext
-from helios_desktop.core.diagnosis.rules.lost_members import loss_finding, lost_members
+from helios_desktop.core.diagnosis.rules.lost_members import loss_finding, unresponsive_members
 from helios_desktop.core.diagnosis.rules.rule import ON_HOST, Rule, Step, Variant, has_recovered
 from helios_desktop.core.model.fault import LOST_CLUE, Clue
 from helios_desktop.core.model.health import Finding
@@ -21,7 +21,7 @@ _UNANSWERED: Final = "The node or its gateway is down, or cut off"
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:
-    for member in lost_members(context):
+    for member in unresponsive_members(context):
         if (silence := member.silence) is None:
             continue
         node = member.id

@@ -5,13 +5,13 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from helios_desktop.core.diagnosis.rules.context import RuleContext
-from helios_desktop.core.diagnosis.rules.lost_members import loss_finding, lost_members
+from helios_desktop.core.diagnosis.rules.lost_members import loss_finding, partitioned_members
 from helios_desktop.core.diagnosis.rules.rule import ON_HOST, SILENCE, Rule, Step
-from helios_desktop.core.model.health import Finding, Reachability
+from helios_desktop.core.model.health import Finding
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:
-    for member in lost_members(context, Reachability.PARTITIONED):
+    for member in partitioned_members(context):
         if member.other_role and member.reason is not None:
             yield replace(loss_finding(member, member.reason.text), detail=f"state “{member.other_role}”")
 
