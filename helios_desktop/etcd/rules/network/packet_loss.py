@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.network import packet_loss
 from helios_desktop.core.diagnosis.rules.network.blame import blame
-from helios_desktop.core.diagnosis.rules.rule import has_round_trips, is_participating
+from helios_desktop.core.diagnosis.rules.rule import is_participating
 from helios_desktop.core.model.health import Finding
 from helios_desktop.etcd.rules.metrics import blocked_sending, is_sustained, measured_members, start_ns, streak
 from helios_protocol.timestamps import NS
@@ -65,7 +65,7 @@ def _missing_entries(context: RuleContext, leader: str) -> Iterator[Finding]:
 
 def _has_traffic(context: RuleContext, node: str) -> bool:
     has_synced = any(measurement.syncs for measurement in context.evidence.measurements(node)[-2:])
-    return (has_synced and is_participating(context, node)) or has_round_trips(context, node)
+    return (has_synced and is_participating(context, node)) or packet_loss.RULE.can_see(context, node)
 
 
 RULE = dataclasses.replace(

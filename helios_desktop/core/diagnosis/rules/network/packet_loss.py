@@ -15,7 +15,7 @@ from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.network.blame import blame
 from helios_desktop.core.diagnosis.rules.network.dropouts import dropouts_ns
 from helios_desktop.core.diagnosis.rules.rule import DELAYS, ON_HOST, Rule, Step, has_round_trips, is_participating
-from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.health import Finding, Reachability
 from helios_desktop.core.text.formatting import with_unit
 
 
@@ -45,7 +45,8 @@ def _failing_requests(context: RuleContext, leader: str) -> Iterator[Finding]:
 
 def _repeated_dropouts(context: RuleContext, leader: str) -> Iterator[Finding]:
     found = {node: dropouts_ns(context, node) for node in context.evidence.valid_observers if node != leader}
-    if not any(is_participating(context, node) and not times_ns for node, times_ns in found.items()):
+    steady_followers = (context.members[node] for node, times_ns in found.items() if not times_ns)
+    if not any(member.reachability is Reachability.REACHABLE for member in steady_followers):
         return  # the leader itself may be stalling
     for node, times_ns in found.items():
         if len(times_ns) > 1:
@@ -57,6 +58,18 @@ def _repeated_dropouts(context: RuleContext, leader: str) -> Iterator[Finding]:
                 is_probable=True,
                 lingers_ns=context.now_ns - times_ns[-1],
             )
+
+
+def _can_see(context: RuleContext, node: str) -> bool:
+    """Return whether packet loss would still show. A plain server may never report round trips, only dropouts."""
+    if has_round_trips(context, node):
+        return True
+    if context.evidence.has_peer_reports or context.leadership.leader is None:
+        return False
+
+    last_finding = context.recent(node, "packet_loss", within_ns=context.now_ns)
+    had_dropouts = last_finding is not None and last_finding.value is None  # failed requests have a percentage
+    return had_dropouts and node in context.evidence.valid_observers and is_participating(context, node)
 
 
 RULE = Rule(
@@ -89,7 +102,7 @@ RULE = Rule(
             "ping -c 3 -M do -s 1472 {host}",
         ),
     ),
-    can_see=has_round_trips,
+    can_see=_can_see,
     is_slowness=True,
     disturbs=True,
     is_about_network=True,
