@@ -58,6 +58,11 @@ async def test_program_reads_health_and_incidents(nodes: Nodes, monkeypatch: pyt
         await until(lambda: cluster.health.level is Health.DEGRADED)
 
 
+async def test_writes_are_not_idle_at_the_first_status(nodes: Nodes) -> None:
+    async with connect(nodes.addresses, username="admin", password="admin123") as cluster:
+        assert cluster.health.writes in (api.Writes.UNKNOWN, api.Writes.WORKING)
+
+
 async def test_missing_input_is_requested(nodes: Nodes) -> None:
     async def ask(question: api.Question) -> str | None:
         return "admin123" if "admin" in question.text else None

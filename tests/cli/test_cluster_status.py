@@ -1,11 +1,12 @@
-"""The latency column of the node table, and the wait for etcd's peer links."""
+"""The latency column of the node table, and the waits for a second status and for etcd's peer links."""
 
 import pytest
 
 from helios_desktop.cli.cluster_status import ClusterStatus
-from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.text.formatting import plain_numbers
 from tests.support.etcd.fake_cluster import FakeEtcdCluster, idle_cluster
+from tests.support.reducer_driver import ReducerDriver
 from tests.support.spec_messages import GATEWAY, SpecDriver
 
 
@@ -103,3 +104,33 @@ def test_late_count_is_awaited_through_a_recorder() -> None:
 
     assert cluster.state.health.level is Health.HEALTHY
     assert not ClusterStatus(cluster.state, checkpoint_ns).is_conclusive
+
+
+@pytest.mark.parametrize(
+    ("status_seconds", "rate", "expected_s", "writes"),
+    [
+        ((0, 5), 10, 6, Writes.WORKING),
+        ((0, 5), 0, 6, Writes.IDLE),
+        ((3, 8), 10, 9, Writes.WORKING),
+        ((3, 8), 0, 9, Writes.IDLE),
+        ((3, 3, 8), 10, 9, Writes.WORKING),
+        ((0, 10), 0, 11, Writes.IDLE),
+        ((0, 10), 10, 11, Writes.UNKNOWN),  # commits that follow an overdue status have no known time
+    ],
+)
+def test_writes_need_a_second_status(
+    status_seconds: tuple[int, ...], rate: int, expected_s: int, writes: Writes
+) -> None:
+    driver = ReducerDriver("node1")
+
+    for second in range(expected_s):
+        assert not ClusterStatus(driver.state).is_conclusive
+        if second <= status_seconds[-1]:
+            assert ClusterStatus(driver.state).record("prod", is_ready=None)["writes"] is Writes.UNKNOWN
+        for _ in range(status_seconds.count(second)):
+            driver.status("node1", "Leader", commit=100 + rate * second)
+        driver.wait(1)
+
+    status = ClusterStatus(driver.state)
+    assert status.is_conclusive
+    assert status.health.writes is writes
