@@ -193,7 +193,8 @@ def test_node_that_is_down_is_not_compared() -> None:
     cluster.relaunch()
     cluster.run(only=THREE[:2])
 
-    assert cluster.summary.startswith("Same term and members, no restart of node1 and node2,")
+    assert cluster.summary == "Meanwhile: no status from node3."
+    assert cluster.absences[0].compared.startswith("same term and members, no restart of node1 and node2,")
 
 
 def test_leaderless_morning() -> None:
@@ -291,7 +292,7 @@ def test_missing_node_with_the_highest_term_is_no_fall() -> None:
     cluster.sleep()
     cluster.run(only=THREE[:2])
 
-    assert cluster.summary.startswith("Same members, no restart")
+    assert cluster.summary == "Meanwhile: no status from node3."
 
 
 def test_clock_set_forward_between_runs_is_no_restart() -> None:
@@ -324,3 +325,58 @@ def test_many_restart_counts_share_one_phrase() -> None:
     after = Readings(processes={node: Process(50 * NS, NS, count) for count, node in enumerate(nodes, 2)})
 
     assert Absence(10 * NS, before, 60 * NS, after).changes == "n1, n2, n3 and 47 more restarted at least once"
+
+
+@pytest.mark.parametrize("leave", [Cluster.relaunch, Cluster.sleep])
+@pytest.mark.parametrize(
+    ("cause", "changes"),
+    [
+        (None, "no status from node2"),
+        (Cause.REFUSED, "no status from node2"),
+        (Cause.TIMEOUT, "no status from node2"),
+        (Cause.TLS, ""),
+    ],
+)
+def test_node_that_has_not_come_back(leave: Callable[[Cluster], None], cause: Cause | None, changes: str) -> None:
+    cluster = Cluster(watched=THREE)
+
+    leave(cluster)
+    if cause is not None:
+        cluster.driver.phase("node2", Phase.BACKOFF, cause, attempt=1)
+    cluster.run(only=("node1", "node3"))
+
+    (absence,) = cluster.absences
+    assert absence.changes == changes
+    assert absence.record()["silent"] == (["node2"] if changes else [])
+
+
+def test_node_that_is_no_longer_monitored_is_not_silent() -> None:
+    cluster = Cluster(watched=THREE)
+
+    cluster.watched = ("node1", "node3")
+    cluster.relaunch()
+    cluster.run()
+
+    assert [absence.changes for absence in cluster.absences] == [""]
+
+
+def test_removed_node_is_not_silent() -> None:
+    cluster = Cluster(watched=THREE)
+
+    cluster.relaunch()
+    cluster.members = ("node1", "node3")
+    cluster.run(only=cluster.members)
+
+    assert [absence.changes for absence in cluster.absences] == ["node2 left"]
+
+
+def test_slow_connection_is_awaited() -> None:
+    cluster = Cluster(watched=THREE)
+
+    cluster.driver.relaunch("node1", "node3")
+    cluster.driver.phase("node2", Phase.CONNECTING)
+    cluster.run(only=("node1", "node3"))
+    cluster.driver.live("node2")
+    cluster.run()
+
+    assert [absence.changes for absence in cluster.absences] == [""]
