@@ -115,6 +115,17 @@ def test_metric_has_threshold_until_it_is_resolved() -> None:
     assert cluster.alerting.metric_keys == ()
 
 
+def test_metric_has_a_taken_over_threshold_before_its_wait_has_passed() -> None:
+    first, second = (ThresholdCluster({QUEUE: Threshold(above=10, for_s=20)}) for _recorder in range(2))
+    first.report(25, queue=20)
+
+    second.notifier.merge(first.notifier.shared_log)
+    second.report(3, queue=20)
+
+    assert not second.state.breaches
+    assert second.alerting.metric_keys == (("threshold", QUEUE),)
+
+
 def test_metric_omits_threshold_that_does_not_notify() -> None:
     cluster = ThresholdCluster({QUEUE: Threshold(above=10, for_s=0)})
     cluster.report(4, queue=20)
