@@ -1,6 +1,7 @@
 """Build one timeline row for each breach of a user's threshold, and the line that names the open ones."""
 
 from collections.abc import Callable, Collection, Iterator, Sequence
+from operator import attrgetter
 from typing import Final
 
 from helios_desktop.core.cluster.state import ClusterState
@@ -97,8 +98,9 @@ def alerting_rows(state: ClusterState, now_ns: EpochNs) -> list[Row]:
 
 
 def alerting_text(rows: Sequence[Row], max_named: int = _MAX_NAMED) -> str:
-    """Return a phrase like `Lag above 100 and Commits below 5/s (recovering)` for `alerting_rows`, or "" for none."""
-    titles = [_title_now(row.breach) for row in rows[:max_named] if row.breach is not None]
+    """Return a phrase like `Commits below 5/s (recovering) and Lag above 100` for `alerting_rows`, or "" for none."""
+    named_rows = sorted(rows[:max_named], key=attrgetter("is_lasting"))  # at the end, a remark seems to cover all
+    titles = [_title_now(row.breach) for row in named_rows if row.breach is not None]
     if len(rows) <= max_named:
         return names_text(titles)
     count = f"{len(rows)} thresholds crossed"

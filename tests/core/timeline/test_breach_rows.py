@@ -209,5 +209,5 @@ def test_many_open_breaches_are_counted_and_the_newest_are_named() -> None:
     rows = alerting_rows(ClusterState(breaches=breaches), 9)
 
     assert alerting_text(rows) == "5 thresholds crossed, including d, c and b"
-    assert alerting_text(rows[2:]) == "b, a and e (recovering)"
+    assert alerting_text(rows[2:]) == "e (recovering), b and a"
     assert alerting_text([]) == ""
