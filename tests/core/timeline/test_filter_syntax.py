@@ -52,6 +52,13 @@ def test_filter_text_round_trip(event_filter: EventFilter) -> None:
     assert parsed_filter.pattern == event_filter.pattern.replace(r"\/", "/")
 
 
+@pytest.mark.parametrize("word", ["s", "utc", "may"])
+def test_word_after_a_time_stays_a_word(word: str) -> None:
+    event_filter = EventFilter(text=word, until_ns=0)
+
+    assert parse_filter(filter_text(event_filter)) == event_filter
+
+
 @given(TEXT)
 def test_any_text_is_a_filter_or_an_error(text: str) -> None:
     with suppress(FilterTextError, PatternError):
