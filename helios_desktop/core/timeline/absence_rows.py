@@ -71,7 +71,7 @@ def split_told_changes(rows: Sequence[Row]) -> tuple[dict[str, list[Row]], list[
     told = defaultdict[str, list[Row]](list)
     others = []
     for row in rows:
-        pair = comparisons.last_begun(row.at_ns)
+        pair = comparisons.last_begun((row.at_ns + row.until_ns) // 2 if row.gap_reason else row.at_ns)
         if pair is not None and _is_told(row, *pair):
             told[pair[0].key].append(row)
         else:
@@ -80,9 +80,11 @@ def split_told_changes(rows: Sequence[Row]) -> tuple[dict[str, list[Row]], list[
 
 
 def _is_told(row: Row, comparison: Row, absence: Absence) -> bool:
-    """Return whether a row is a change from within the absence, which the comparison names."""
+    """Return whether a row is the absence itself, or a change from within it that the comparison names."""
     if row.is_lasting or row.at_ns > (comparison.focus_ns or comparison.at_ns):
         return False
+    if row.gap_reason:
+        return absence.period[0] - NEXT_STATUS_NS <= row.at_ns and row.until_ns <= absence.period[1] + NEXT_STATUS_NS
     if row.fault is not None:
         is_restart = row.fault.is_unmonitored and row.fault.cause == stopped.RULE.name
         return is_restart and _has_restarted(row.fault.node, absence)

@@ -61,7 +61,7 @@ def test_calm_night_names_what_was_compared() -> None:
 def test_changes_fold_unless_the_list_is_filtered() -> None:
     rows = listed(eventful_night())
 
-    assert {row.type for row in folded(rows)} == {"fault", "leader_change", "peer_change"}
+    assert {row.type for row in folded(rows)} == {"monitor_suspended", "fault", "leader_change", "peer_change"}
     assert not folded(rows, is_filtered=True)
 
 
@@ -82,11 +82,13 @@ def test_changes_fold_under_their_own_line_after_a_brief_wake() -> None:
             "20 h not monitored: term 9 → 12, node3 joined.",
             "node1 became leader, term 12 (while not monitored)",
             "node3 was added to the cluster (while not monitored)",
+            "No data. Helios Desktop was suspended.",
         },
         {
             "20 h not monitored: term 5 → 9, node3 left.",
             "node1 became leader, term 9 (while not monitored)",
             "node3 was removed from the cluster (while not monitored)",
+            "No data. Helios Desktop was suspended.",
         },
     ]
 
@@ -105,7 +107,7 @@ def test_leader_that_the_line_does_not_name_stays() -> None:
 
     assert [row.plain_text for row in rows if row.absence] == ["20 h not monitored: term 5 → 9."]
     assert [row.is_unmonitored for row in rows if row.is_election] == [True]
-    assert not folded(rows)
+    assert [row.subject for row in folded(rows)] == ["No data."]
 
 
 def test_changes_after_the_return_do_not_fold() -> None:
