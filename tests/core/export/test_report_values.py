@@ -14,7 +14,7 @@ from helios_desktop.core.text.sentences import names_text
 from helios_protocol.timestamps import NS
 from tests.support.examples import IS_FUZZING
 from tests.support.reducer_driver import THREE, latency, peer, three_node_driver
-from tests.support.reports import record
+from tests.support.reports import record, report
 
 
 def peak_bytes(path: Path, observations: int) -> int:
@@ -82,3 +82,18 @@ def test_names_are_listed_as_in_a_sentence() -> None:
         "a and b",
         "a, b and c",
     ]
+
+
+@pytest.mark.slow
+def test_term_beside_the_graph_of_all_terms_is_the_last(tmp_path: Path) -> None:
+    driver = three_node_driver()
+    for term, (lost, leader) in enumerate([("node1", "node2"), ("node2", "node3")], 2):
+        for second in range(0, 400, 5):
+            driver.wait(5)
+            is_down = 100 <= second < 140
+            driver.beat(*((leader, term) if second >= 110 else (lost, term - 1)), but=(lost,) if is_down else ())
+
+    page = report(record(tmp_path / "a.helios", driver.observations))
+
+    (label,) = (label for label in page.all(class_="graph-name") if label.text.startswith("Term"))
+    assert label.one("b").text == "3"
