@@ -63,13 +63,16 @@ class StatusBuilder:
 
     def _unended_breaches(self) -> Iterator[str]:
         rows = [row for row in self._summary.breaches if row.end_ns is None or row.end_ns > self._end_ns]
-        reasons = [row.breach.reason for row in rows if row.breach and row.until_ns <= self._end_ns]
-        edits = {"removed": reasons.count(CloseReason.REMOVED), "changed": reasons.count(CloseReason.CHANGED)}
-        if unended_count := len(rows) - sum(edits.values()):
+        ended = [row.breach for row in rows if row.breach and row.until_ns <= self._end_ns]
+        edits = {
+            edit: [breach.graph for breach in ended if breach.reason is reason]
+            for edit, reason in {"removed": CloseReason.REMOVED, "changed": CloseReason.CHANGED}.items()
+        }
+        if unended_count := len(rows) - sum(map(len, edits.values())):
             yield f"{breach_count_text(unended_count)} had no recorded end in this range."
-        for edit, count in edits.items():
-            if count:
-                yield f"{count_text(count, 'breached threshold')} had been {edit}."
+        for edit, graphs in edits.items():
+            if graphs:
+                yield f"{count_text(len(set(graphs)), 'breached threshold')} had been {edit}."
 
     def _final_state(self, *, has_open_spike: bool) -> Iterator[str]:
         """Describe the cluster at the end of the range, when no fault or outage is ongoing."""

@@ -30,6 +30,15 @@ def test_breach_is_title_of_calm_range() -> None:
     assert text.startswith("Latency above 20 ms: peak 37 ms, for 15 s\n")
     assert "No outage was recorded during the breach." in text
     assert "no recorded end" not in text
+    assert "- When: 2027-01-15 08:00:25 to 08:00:40 UTC\n" in text
+    assert "- Cause" not in text
+
+
+def test_open_breach_is_given_no_end() -> None:
+    driver = BreachDriver()
+    driver.exceed(25, 30, 37)
+
+    assert "- When: From 2027-01-15 08:00:25 UTC; end not observed\n" in summary_of(driver)
 
 
 def test_range_that_ends_inside_breach() -> None:
@@ -60,7 +69,7 @@ def test_elections_do_not_crowd_out_a_breach() -> None:
     text = summary_of(driver)
 
     assert "Latency above 20 ms: peak 37 ms, for 15 s." in text
-    assert text.endswith("and 3 more, including 2 elections")
+    assert text.endswith("and 3 more: 2 elections and 1 latency spike")
 
 
 def report_of(driver: BreachDriver, folder: Path) -> str:
