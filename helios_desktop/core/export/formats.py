@@ -10,6 +10,7 @@ from typing import Any, Final, Self
 import msgspec
 
 from helios_desktop.core.export.csv_columns import csv_header, csv_line
+from helios_desktop.core.export.data_rows import added_leader_changes, data_rows
 from helios_desktop.core.export.event_json import json_line, row_record
 from helios_desktop.core.export.event_source import SourceReader
 from helios_desktop.core.export.markdown import markdown_header, markdown_lines
@@ -76,8 +77,12 @@ def _received_message(event: Event | None) -> dict[str, Any] | None:
     return message if isinstance(message, dict) else None
 
 
-def _per_row(line: Callable[[Row, Event | None, tzinfo | None], str]) -> Writer:
-    return lambda reader, zone: (line(row, event, zone) for row, event in reader.rows())
+def _csv_lines(reader: SourceReader, zone: tzinfo | None) -> Iterator[str]:
+    return (csv_line(row, event, zone) for row, event in data_rows(reader))
+
+
+def _log_lines(reader: SourceReader, zone: tzinfo | None) -> Iterator[str]:
+    return (log_line(row, event, zone) for row, event in reader.rows())
 
 
 def _notice_line(line: Callable[[Row, Event | None, tzinfo | None], str], columns: str = "") -> Header:
@@ -94,7 +99,7 @@ def _notice_line(line: Callable[[Row, Event | None, tzinfo | None], str], column
 
 
 def _json_lines(reader: SourceReader, _zone: tzinfo | None) -> Iterator[str]:
-    return (json_line(row_record(row, event)) for row, event in reader.rows())
+    return (json_line(row_record(row, event)) for row, event in data_rows(reader))
 
 
 class Format(StrEnum):
@@ -133,7 +138,7 @@ class Format(StrEnum):
         self.header = header
         return self
 
-    CSV = "csv", "CSV", ".csv", "a table for spreadsheets", _per_row(csv_line), _notice_line(csv_line, csv_header())
+    CSV = "csv", "CSV", ".csv", "a table for spreadsheets", _csv_lines, _notice_line(csv_line, csv_header())
     MARKDOWN = (
         "md",
         "Markdown",
@@ -144,12 +149,17 @@ class Format(StrEnum):
     )
     EVENTS = "events", "JSON Lines", ".jsonl", "one JSON object per row, with all details", _json_lines
     JSON = "json", "JSON", ".json", "an array of rows with all details, for scripts", _json_lines
-    LOG = "log", "Log", ".log", "plain lines, as the Go client logs them", _per_row(log_line), _notice_line(log_line)
+    LOG = "log", "Log", ".log", "plain lines, as the Go client logs them", _log_lines, _notice_line(log_line)
 
     @property
     def is_json(self) -> bool:
         """Whether this is a JSON-based format. These always use UTC and start with a metadata object."""
         return self.suffix in (".json", ".jsonl")
+
+    def count_rows(self, reader: SourceReader) -> int:
+        """Count the rows that `lines` reads. Markdown groups them, and so has fewer lines."""
+        added_rows = added_leader_changes(reader) if self.is_json or self is Format.CSV else ()
+        return reader.count(reader.query) + len(added_rows)
 
     def document(self, header: str, lines: Iterable[str]) -> Iterator[str]:
         """Yield the complete document in chunks, given its header (possibly empty) and lines."""

@@ -49,12 +49,13 @@ def test_non_periodic_messages_exported_once_in_order(stream: list[tuple[str, fl
     with TemporaryDirectory() as folder, journal_of(observations, path := Path(folder, "a.journal")) as reader:
         lines = {file_format: lines_of(path, file_format, Query()) for file_format in Format}
         rows = rows_of(read_timeline(reader))
-        sentences = [plain_numbers(row.text) for row in rows]
+        sentences = [plain_numbers(row.text) for row in rows if row.type != "leader_change"]
     table = lines.pop(Format.MARKDOWN)  # it has only the sentences, and so no marks
     assert [line.split(" | ")[3].replace("\\", "").replace("`", "") for line in table[::-1]] == [
         plain_numbers(group.row.text) for group in group_repeats(rows, UTC)
     ]
-    assert [cells[4] for cells in csv.reader(lines[Format.CSV])] == sentences
+    records = list(csv.reader(lines[Format.CSV]))
+    assert [cells[4] for cells in records if cells[3] != "leader_change"] == sentences
     for output in lines.values():
         assert marks_in(output, markers) == markers
 
