@@ -82,7 +82,7 @@ def test_a_change_keeps_comments_order_and_formatting(tmp_path: Path) -> None:
     )
     file.put(("window", "theme"), "system")
     file.put(("window", "times"), "local")
-    file.put(("recording", "keep_days"), 7)
+    file.put(("recording", "keep_days"), 9)
     lines = file.path.read_text("utf-8").splitlines()
     preserved_lines = [
         "# For the wall.",
@@ -91,7 +91,7 @@ def test_a_change_keeps_comments_order_and_formatting(tmp_path: Path) -> None:
         "",
         "# Much disk here.",
     ]
-    assert lines == [*preserved_lines, "[recording]", "keep_days = 7"]  # only a line can lower a limit
+    assert lines == [*preserved_lines, "[recording]", "keep_days = 9"]  # only a line can lower a limit
 
 
 def test_new_file_documents_all_settings(tmp_path: Path) -> None:

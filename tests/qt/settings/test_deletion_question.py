@@ -95,8 +95,8 @@ def test_remembered_limit_is_shown_and_can_be_reset(qapp: QApplication, live: Li
     QApplication.processEvents()
     user.answer(dialog, "Delete history")
 
-    assert relaunched.current.recording.keep_days == 7
-    assert relaunched.file.read_values()[0] == {DAYS: 7}
+    assert relaunched.current.recording.keep_days == 9
+    assert relaunched.file.read_values()[0] == {DAYS: 9}
 
 
 def test_recorders_journal_counts_too(dialog: SettingsDialog, live: LiveSettings) -> None:
@@ -115,9 +115,9 @@ def test_reset_replaces_the_question_about_the_typed_number(dialog: SettingsDial
     QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
     QApplication.processEvents()
 
-    assert [box.text() for box in dialog.findChildren(QMessageBox)] == ["Delete history beyond 7 days?"]
+    assert [box.text() for box in dialog.findChildren(QMessageBox)] == ["Delete history beyond 9 days?"]
     user.answer(dialog, "Delete history")
-    assert live.current.recording.keep_days == 7
+    assert live.current.recording.keep_days == 9
 
 
 def test_lower_size_names_the_oldest_day(dialog: SettingsDialog, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -16,6 +16,7 @@ from tests.support.nats.processes import NATS_SERVER
 from tests.tools.benchmarks import (
     bad_week,
     clusters,
+    compare,
     day,
     fleet,
     gateway,
@@ -67,6 +68,7 @@ BENCHMARKS: Final = {
     "hundred-clusters": Benchmark(clusters.measure_many, ("etcd",)),
     "isolation": Benchmark(clusters.measure_isolation, ("etcd",)),
     "several-recorders": Benchmark(fleet.measure, ("etcd", "NATS")),
+    "compare": Benchmark(compare.measure),
     "many-metrics": Benchmark(many_metrics.measure),
     "bad-week": Benchmark(bad_week.measure, is_long=True),
 }

@@ -57,7 +57,7 @@ def measure(is_tiny: bool) -> list[Figure]:
 def figures(folder: Path, hour_s: int) -> list[Figure]:
     """Run the measurements on the journals written by `week_journals`."""
     _assert_bad_nights(folder, hour_s)
-    empty = Peer("an empty start", asyncio.run(_run_window(None))["start"])
+    empty = empty_start()
     with JournalReader(folder / "week") as reader:
         _first_ns, end_ns = reader.span_ns() or (0, 0)
     night_ns = [end_ns - round(hours * hour_s) * NS for hours in (2.3, 7.1, 4.6, 1.2, 5.9)]
@@ -76,6 +76,11 @@ def figures(folder: Path, hour_s: int) -> list[Figure]:
         Figure("Bad week: longest UI pause", usage["pause"] * 1_000, "ms"),
         _election_growth(folder / "elections"),
     ]
+
+
+def empty_start() -> Peer:
+    """Measure the CPU time of starting the window on a cluster without history."""
+    return Peer("an empty start", asyncio.run(_run_window(None))["start"])
 
 
 def _assert_bad_nights(folder: Path, hour_s: int) -> None:

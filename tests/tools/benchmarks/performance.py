@@ -56,6 +56,7 @@ METHODS: Final = {
         "Three stable clusters run in virtual time, until eight hours add less than 1%. "
         "Counts private memory; libraries add about 70 MiB."
     ),
+    "compare": "One gateway sends 64 metrics every 5 s. Includes opening the journal and indexing its timeline.",
     "many-metrics": "A headless process records metrics every 5 s, for two virtual hours.",
 }
 

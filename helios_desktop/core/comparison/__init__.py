@@ -1,0 +1,1 @@
+"""Compare two time ranges: what changed since yesterday, since last week, or at a note."""

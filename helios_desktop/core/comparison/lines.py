@@ -1,0 +1,129 @@
+"""Sample every graph's lines in two ranges, and report each graph by the line that changed most."""
+
+import math
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from helios_desktop.core.comparison.rule import STEP_S, Outcome, Verdict, judge
+from helios_desktop.core.diagnosis.health.replication import IN_FLIGHT_LAG
+from helios_desktop.core.graphs.definitions import LAG, LATENCY, GraphDefinition, metric_graphs, source_graphs
+from helios_desktop.core.graphs.graph import rates_of, samples_of
+from helios_desktop.core.graphs.periods import GraphPeriod, series_keys
+from helios_desktop.core.graphs.samples import values_at
+from helios_desktop.core.journal.database import check_cancelled
+from helios_desktop.core.model.times import RangeNs
+from helios_desktop.core.projection.history.series import ALL_RPCS, Array, SeriesKey
+from helios_protocol.timestamps import NS
+
+_MAX_STRIDE: Final = 12
+"""Most steps that count as one sample. A gauge that is sent more rarely is sent on change, and holds its value."""
+_MIN_STRIDES: Final = 8
+_NEGLIGIBLE_SHARE: Final = 0.05
+"""Share of a graph's built-in threshold below which a difference does not matter."""
+
+
+class SampledLine(NamedTuple):
+    """A line's value every `STEP_S`, or NaN where it has none. `period_s` is the usual time between its messages."""
+
+    graph: GraphDefinition
+    name: str
+    values: Array
+    period_s: float
+
+
+class GraphChange(NamedTuple):
+    """The result for one graph.
+
+    Attributes:
+        threshold_key: Identifies the graph, with the RPC type and statistic of a latency.
+        line: The name of the line that `verdict` is about, or "" if the graph has only one.
+        is_total: Whether the values are a counter's growth in each range. A rate would hide a few first errors.
+    """
+
+    graph: GraphDefinition
+    threshold_key: str
+    line: str
+    verdict: Verdict
+    is_total: bool = False
+
+    @property
+    def rank(self) -> tuple[int, float]:
+        """Sort key, highest first: changes by their factor, then new and vanished lines, then the rest."""
+        outcome, before, after = self.verdict
+        if not outcome.is_change:
+            return (1 if outcome is Outcome.SAME else 0), 0
+        if before is None or after is None:
+            return 2, 0
+        return 3, abs(math.log(after / before)) if before and 0 < after / before < math.inf else math.inf
+
+
+def sample_lines(periods: Sequence[GraphPeriod], span: RangeNs) -> dict[SeriesKey, SampledLine]:
+    """Return the main lines of all graphs that have a value in `span`."""
+    instants_s = span[0] / NS + STEP_S * (np.arange((span[1] - span[0]) // (STEP_S * NS)) + 0.5)
+    lines = {}
+    for graph, name, key in _main_lines(periods):
+        check_cancelled()
+        samples = samples_of(periods, key)
+        values = values_at(rates_of(periods, key, samples).covered if key.kind == "counter" else samples, instants_s)
+        if not np.isnan(values).all():
+            period_s = float(np.median(np.diff(samples.times_s))) if len(samples.times_s) > 1 else STEP_S
+            lines[key] = SampledLine(graph, name, values, period_s)
+    return lines
+
+
+def _main_lines(periods: Sequence[GraphPeriod]) -> Iterator[tuple[GraphDefinition, str, SeriesKey]]:
+    keys = series_keys(periods)
+    if any(key.kind == "peer" and not key.rpc for key in keys):
+        keys = {key for key in keys if key.rpc != ALL_RPCS}  # only a stand-in, under the same followers' names
+    for period in periods[-1:]:
+        for graph in (*source_graphs(keys), *metric_graphs(keys, period.state)):
+            if not graph.is_stepped:
+                yield from ((graph, line.name, line.key) for line in graph.main_lines(keys, period.state))
+
+
+def graph_changes(before: Mapping[SeriesKey, SampledLine], after: Mapping[SeriesKey, SampledLine]) -> list[GraphChange]:
+    """Return one result per graph, the largest change first."""
+    by_graph = defaultdict[str, list[GraphChange]](list)
+    for key in {**after, **before}:
+        change = _line_change(key, before.get(key), after.get(key))
+        by_graph[change.threshold_key].append(change)
+    return sorted(map(_most_changed, by_graph.values()), key=lambda change: change.rank, reverse=True)
+
+
+def _line_change(key: SeriesKey, before: SampledLine | None, after: SampledLine | None) -> GraphChange:
+    known = [line for line in (after, before) if line is not None]
+    graph, name, values, _period_s = known[0]
+    old, new = (np.full(len(values), np.nan) if line is None else line.values for line in (before, after))
+
+    # Otherwise one odd value of a slow measurement would count as several samples.
+    stride = max(1, min(round(max(line.period_s for line in known) / STEP_S), _MAX_STRIDE, len(new) // _MIN_STRIDES))
+    with np.errstate(all="ignore"):  # a server's values can overflow a sum
+        verdict = judge(old[::stride], new[::stride], _negligible(graph), stride * STEP_S)
+        is_total = key.kind == "counter" and before is not None and after is not None
+        is_total = is_total and bool(np.nansum(old)) != bool(np.nansum(new))
+        if is_total:
+            verdict = Verdict(verdict.outcome, *(round(np.nansum(rates) * STEP_S, 0) for rates in (old, new)))
+    return GraphChange(graph, _threshold_key(graph, key), name, verdict, is_total)
+
+
+def _negligible(graph: GraphDefinition) -> float:
+    if graph.key == LAG:
+        return IN_FLIGHT_LAG
+    return _NEGLIGIBLE_SHARE * graph.threshold if math.isfinite(graph.threshold) else 0
+
+
+def _threshold_key(graph: GraphDefinition, key: SeriesKey) -> str:
+    if graph.key != LATENCY:
+        return graph.key
+    return f"{LATENCY}:{key.name}:avg" if key.kind == "rpc_range" else f"{LATENCY}:append_entries:{key.stat}"
+
+
+def _most_changed(changes: Sequence[GraphChange]) -> GraphChange:
+    # Each election swaps a follower for another, which says nothing about the graph.
+    compared = [change for change in changes if None not in change.verdict]
+    candidates = compared if compared and changes[0].graph.is_followers_only else changes
+    change = max(candidates, key=lambda change: (change.rank, change.verdict.after or 0))
+    return change if len({change.line for change in changes}) > 1 else change._replace(line="")
