@@ -11,8 +11,13 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.text.formatting import plain_numbers
 from helios_protocol.sorting import sorted_names
-from helios_protocol.timestamps import DurationNs, EpochNs, timestamp_or_none
+from helios_protocol.timestamps import NS, DurationNs, EpochNs, timestamp_or_none
 
+KEEP_FIRING_NS: Final = 8 * NS
+"""Default time for which a finding still counts as recent, like Prometheus' `keep_firing_for`.
+
+etcd is measured every 2 s, so a finding is remembered for four measurements.
+"""
 LOST_CLUE: Final = "lost"
 ELECTED_CLUE: Final = "elected"
 KEPT_RUNNING_CLUE: Final = "kept_running"

@@ -28,6 +28,7 @@ class Certainty(StrEnum):
 
     PROVED = "proved"
     PROBABLE = "probable"  # fewer than a quorum responded, and commits stopped or the rest were blocked
+    DEDUCED = "deduced"  # probable: the observed members could not write, and too many others appeared to be down
     SUSPECTED = "suspected"  # fewer than a quorum responded, but the cluster was idle, so there is no other evidence
     LOCAL = "local"  # the observed members could not write, but the others could form a quorum
 
@@ -83,7 +84,12 @@ class Outage(Struct, frozen=True, gc=False):
     @property
     def is_probable(self) -> bool:
         """Whether the outage is unconfirmed, and inferred from the fact that fewer than a quorum responded."""
-        return self.certainty in (Certainty.PROBABLE, Certainty.SUSPECTED)
+        return self.certainty in (Certainty.PROBABLE, Certainty.DEDUCED, Certainty.SUSPECTED)
+
+    @property
+    def is_proved_locally(self) -> bool:
+        """Whether the outage is confirmed for the observed members, but not for the whole cluster."""
+        return self.certainty in (Certainty.LOCAL, Certainty.DEDUCED)
 
     @property
     def is_lasting(self) -> bool:

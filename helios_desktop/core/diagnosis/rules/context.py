@@ -2,21 +2,14 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Final
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.health.evidence import Evidence
 from helios_desktop.core.diagnosis.health.leader import Leadership
 from helios_desktop.core.diagnosis.health.writes import WriteVerdict
-from helios_desktop.core.model.fault import FindingSpan
+from helios_desktop.core.model.fault import KEEP_FIRING_NS, FindingSpan
 from helios_desktop.core.model.health import MemberHealth
-from helios_protocol.timestamps import NS, EpochNs
-
-KEEP_FIRING_NS: Final = 8 * NS
-"""Default time for which a finding still counts as recent, like Prometheus' `keep_firing_for`.
-
-etcd is measured every 2 s, so a finding is remembered for four measurements.
-"""
+from helios_protocol.timestamps import EpochNs
 
 
 @dataclass(frozen=True)

@@ -12,16 +12,10 @@ from helios_desktop.core.diagnosis.rules.rule import has_recovered
 from helios_desktop.core.model.fault import LOST_CLUE, Clue, FindingSpan
 from helios_desktop.core.model.health import Finding, Health, MemberHealth, Reachability, Reason
 from helios_desktop.core.model.incident import STABLE_NS
-from helios_desktop.core.model.observation import RECEIVING, Cause
 from helios_protocol.timestamps import NS
 
 RECENT_RESTART_NS: Final = 3 * NS
 """Time for which a restart is reported as a finding. Chosen to cover a few polling intervals."""
-SETTLED_NS: Final = 7 * NS
-"""Grace period for a change in a member's state, such as a stop, to show up in its reports.
-
-After this time, a report is considered missing rather than late. Chosen to cover several polling intervals.
-"""
 
 
 def changes(context: RuleContext, kind: str, within_ns: int, node: str = "") -> list[MemberChange]:
@@ -119,12 +113,6 @@ def loss_finding(member: MemberHealth, text: str, *, is_probable: bool = False, 
         is_probable=is_probable,
         clues=tuple(clues),
     )
-
-
-def is_closed(observer: ObserverState) -> bool:
-    """Return whether the server closed or refused the connection, which suggests that its process has exited."""
-    has_closed = observer.connection.phase not in RECEIVING and observer.connection.cause is Cause.SERVER_CLOSED
-    return has_closed or observer.is_refused
 
 
 def retrospective_findings(context: RuleContext, cause: str) -> Iterator[Finding]:

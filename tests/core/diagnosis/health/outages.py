@@ -2,8 +2,10 @@
 
 from collections.abc import Collection, Mapping
 
+from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.outage import Outage
 from tests.core.diagnosis.health.spec_cluster import FakeSpecCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.reducer_driver import NS, START_S, THREE
 
 
@@ -20,6 +22,14 @@ def come_back(cluster: FakeSpecCluster, nodes: Collection[str], uptime_s: int = 
     cluster.reconnect(nodes)
     for node in nodes:
         cluster.report_uptime(node, uptime_s)
+
+
+def lose_etcd_majority(cluster: FakeEtcdCluster, cause: Cause = Cause.REFUSED) -> None:
+    """Make the leader and one follower fail, which leaves `c` without a leader."""
+    cluster.load.per_second = 0
+    cluster.fail("a", cause)
+    cluster.fail("b", cause)
+    cluster.change("c", leader="", commits=False, cut="ab")
 
 
 def seconds(outage: Outage) -> Mapping[str, float]:

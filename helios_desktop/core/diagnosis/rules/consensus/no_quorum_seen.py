@@ -8,7 +8,6 @@ from collections.abc import Iterator
 
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.lost_members import unchanged_index_clues
-from helios_desktop.core.diagnosis.rules.process.stopped import down_nodes
 from helios_desktop.core.diagnosis.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.member_report import Role
@@ -29,12 +28,8 @@ def _find(context: RuleContext) -> Iterator[Finding]:
 
 
 def _writes_text(context: RuleContext) -> str:
-    voters = context.evidence.voters
-    down_voters = voters & down_nodes(context)
-    others = sorted_names(voters - context.writes.blocked.keys() - down_voters)
-    if down_voters and len(others) < context.evidence.quorum:
-        return "Writes are probably stopped."  # the headline says that the nodes needed for a quorum are down
-    if len(others) < 2 or context.evidence.valid_observers.keys() & others:
+    others = sorted_names(context.evidence.voters - context.writes.blocked.keys() - context.writes.down)
+    if context.writes.is_quorum_down or len(others) < 2 or context.evidence.valid_observers.keys() & others:
         return context.writes.text
     caveat = f"unless {members_text(others)} still have a quorum"
     return f"Writes are stopped, {caveat}."

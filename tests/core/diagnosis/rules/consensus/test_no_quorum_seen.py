@@ -10,6 +10,8 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.timeline.fault_rows import rows_of_incident
 from helios_desktop.core.timeline.historical_health import fault_phrases
 from helios_desktop.core.timeline.incident_description import describe_incident
+from tests.core.diagnosis.health.outages import lose_etcd_majority
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.incidents import incident_of, stored_sentence
 from tests.support.reducer_driver import STOPPED, replay_capture, three_node_driver
 
@@ -50,3 +52,17 @@ def test_nodes_that_are_down_cannot_have_a_quorum() -> None:
         driver.status("node3", "Candidate", term, leader="")
 
     assert driver.state.health.text == "node3 has no leader. node1 and node2 are down. Writes are probably stopped."
+    (incident,) = driver.state.open_incidents
+    assert incident.text() == "writes are probably stopped: node1 and node2 are down"
+
+
+@pytest.mark.parametrize(("cause", "is_probable"), [(Cause.REFUSED, True), (Cause.TIMEOUT, False)])
+def test_header_and_outage_have_one_verdict(cause: Cause, is_probable: bool) -> None:
+    cluster = FakeEtcdCluster()
+    lose_etcd_majority(cluster, cause)
+    cluster.run(30)
+
+    (outage,) = cluster.state.outages
+    assert ("Writes are probably stopped." in cluster.state.health.text) is is_probable
+    assert outage.is_probable is is_probable
+    assert outage.is_proved_locally
