@@ -10,7 +10,7 @@ from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.core.model.outage import Outage
-from helios_desktop.core.model.times import RangeNs
+from helios_desktop.core.model.times import RangeNs, without
 from helios_protocol.timestamps import EpochNs
 from helios_protocol.topics import Topic
 
@@ -85,7 +85,9 @@ def _bands_of(period: GraphPeriod) -> Iterator[Band]:
         if since_ns <= max(no_data.since_ns, first_ns) or end_ns - since_ns > STALE_AFTER_NS:
             yield Band(since_ns, end_ns)
     is_stopped = state.health.writes is Writes.STOPPED
-    yield from (_outage_band(outage, first_ns, last_ns, is_stopped) for outage in state.outages)
+    for outage in state.outages:
+        for since_ns, until_ns in without((first_ns, last_ns), outage.sleeps_ns):
+            yield _outage_band(outage, since_ns, until_ns, is_stopped)
 
 
 def _outage_band(outage: Outage, first_ns: int, last_ns: int, is_stopped: bool) -> Band:

@@ -7,7 +7,7 @@ from typing import Final, Self
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from helios_desktop.core.model.times import TimeBounds
+from helios_desktop.core.model.times import RangeNs, TimeBounds, slept_text, total_ns, without
 from helios_desktop.core.text.formatting import duration_range_text, plain_numbers
 from helios_desktop.core.text.sentences import members_text
 from helios_protocol.timestamps import NS, DurationNs, EpochNs, timestamp_or_none
@@ -57,6 +57,8 @@ class Outage(Struct, frozen=True, gc=False):
             last write before it to the first write after it.
         is_end_missed: Whether `ended_ns` is only the time at which monitoring stopped or resumed.
         may_have_breaks: Whether a voter also ran unobserved during the outage, so that writes may have worked at times.
+        sleeps_ns: The periods in which the monitor was not watching, oldest first. Writes were down before and after
+            each, and none was made in between.
     """
 
     began_ns: TimeBounds
@@ -75,6 +77,7 @@ class Outage(Struct, frozen=True, gc=False):
     was_busy_before: bool = False
     is_end_missed: bool = False
     may_have_breaks: bool = False
+    sleeps_ns: tuple[RangeNs, ...] = ()
 
     @property
     def is_proved(self) -> bool:
@@ -149,14 +152,21 @@ class Outage(Struct, frozen=True, gc=False):
         return "stopped"
 
     @property
-    def shortest_ns(self) -> int:
-        """The minimum duration, from the latest possible start to the earliest possible end. Never negative."""
+    def span_ns(self) -> int:
+        """The time from the latest possible start to the earliest possible end, with any sleeps. Never negative."""
         return max(0, self.lasted_until_ns - self.began_ns.latest)
 
     @property
+    def shortest_ns(self) -> int:
+        """The minimum duration: the part of `span_ns` in which the monitor was watching."""
+        if not self.sleeps_ns:
+            return self.span_ns
+        return max(0, total_ns(without((self.began_ns.latest, self.lasted_until_ns), self.sleeps_ns)))
+
+    @property
     def longest_ns(self) -> int | None:
-        """The outage's maximum duration, or None if it is ongoing or either end was not observed."""
-        if self.ended_ns is None or self.is_end_missed or not self.is_begin_seen:
+        """The outage's maximum duration, or None if it is ongoing or any part of it was not observed."""
+        if self.ended_ns is None or self.is_end_missed or not self.is_begin_seen or self.sleeps_ns:
             return None
         return max(self.shortest_ns, self.ended_ns - self.began_ns.earliest + self.earlier_ns)
 
@@ -187,27 +197,39 @@ class Outage(Struct, frozen=True, gc=False):
         return duration_range_text(self.shortest_ns, self.longest_ns) or _UNKNOWN_DURATION
 
     @property
+    def sleep_text(self) -> str:
+        """The time that `duration` leaves out, such as `2 h not observed`, or ""."""
+        if not self.sleeps_ns:
+            return ""
+        return slept_text((self.sleeps_ns[0][0], self.sleeps_ns[-1][1]), self.sleeps_ns)
+
+    @property
     def for_text(self) -> str:
-        """The duration as a suffix such as ` for 0.9 to 2.1 s`, or "" if it is unknown."""
-        return "" if self.duration == _UNKNOWN_DURATION else f" for {self.duration}"
+        """The duration as a suffix such as ` for at least 14 s (2 h not observed)`, or "" if it is unknown."""
+        if self.duration == _UNKNOWN_DURATION:
+            return ""
+        return f" for {self.duration} ({self.sleep_text})" if self.sleeps_ns else f" for {self.duration}"
 
     @property
     def range_s(self) -> list[float | None]:
-        """The outage's [minimum, maximum] duration in seconds. The maximum is None unless both ends were seen."""
+        """The outage's [minimum, maximum] duration in seconds. The maximum is None unless all of it was seen."""
         return [self.shortest_ns / NS, None if self.longest_ns is None else self.longest_ns / NS]
 
     def record(self) -> dict[str, object]:
         """Return a JSON object with the outage's times, its duration range in seconds and whether it is confirmed.
 
         The times are the earliest possible start and the latest possible end in RFC 3339. The end is None unless it was
-        observed.
+        observed. `unobserved_s` is present only if the monitor slept during the outage.
         """
-        return {
+        record: dict[str, object] = {
             "since": timestamp_or_none(self.began_ns.earliest),
             "until": timestamp_or_none(self.ended_ns if self.is_end_seen else None),
             "outage_s": self.range_s,
             "proved": self.is_proved,
         }
+        if self.sleeps_ns:
+            record["unobserved_s"] = total_ns(self.sleeps_ns) / NS
+        return record
 
     def after(self, earlier: Sequence[Outage]) -> Self:
         """Return this outage with its start clipped so that it does not overlap the previous outage.

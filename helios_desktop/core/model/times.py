@@ -3,7 +3,7 @@
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
 from operator import itemgetter
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from helios_desktop.core.text.formatting import total_length_text
 from helios_protocol.timestamps import EpochNs
@@ -12,6 +12,7 @@ RangeNs = tuple[EpochNs, EpochNs]
 """The start and the end of a time range, in nanoseconds since the epoch."""
 RangeS = tuple[float, float]
 """The start and the end of a time range, in seconds since the epoch."""
+_MAX_SLEEPS: Final = 100
 
 
 class TimeBounds(NamedTuple):
@@ -37,6 +38,14 @@ def without(period: RangeNs, holes: Sequence[RangeNs]) -> list[RangeNs]:
 def total_ns(periods: Iterable[RangeNs]) -> int:
     """Return the total length of periods that do not overlap."""
     return sum(until_ns - since_ns for since_ns, until_ns in periods)
+
+
+def with_sleep(sleeps: Sequence[RangeNs], sleep: RangeNs) -> tuple[RangeNs, ...]:
+    """Append a sleep, which replaces any that it extends. If there are too many, the two oldest are merged."""
+    result = [*(earlier for earlier in sleeps if earlier[1] <= sleep[0]), sleep]
+    if len(result) > _MAX_SLEEPS:
+        result[:2] = [(result[0][0], result[1][1])]
+    return tuple(result)
 
 
 def slept_text(period: RangeNs, sleeps: Sequence[RangeNs]) -> str:

@@ -48,10 +48,10 @@ def fault_bars(periods: Iterable[Row]) -> list[FaultBar]:
 
 
 def _without_sleeps(bar: FaultBar) -> list[FaultBar]:
-    fault = bar.row.fault
-    if fault is None or not fault.sleeps_ns:
+    sleeps = bar.row.sleeps_ns
+    if not sleeps:
         return [bar]
-    periods = without((bar.since_ns, bar.until_ns or fault.sleeps_ns[-1][1]), fault.sleeps_ns)
+    periods = without((bar.since_ns, bar.until_ns or sleeps[-1][1]), sleeps)
     pieces = [bar._replace(since_ns=since_ns, until_ns=until_ns) for since_ns, until_ns in periods]
     return [*pieces[:-1], pieces[-1]._replace(until_ns=bar.until_ns)]
 

@@ -16,6 +16,7 @@ from helios_desktop.core.diagnosis.health.role_spans import Spans
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.outage import Outage
+from helios_desktop.core.model.times import without
 from helios_protocol.timestamps import EpochNs
 
 
@@ -89,9 +90,10 @@ def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
         for span in state.blind_spans
     ]
     leaderless = [
-        LeadershipInterval(None, None, outage.began_ns.latest, _certain_until_ns(outage, state), outage=outage)
+        LeadershipInterval(None, None, since_ns, until_ns, outage=outage)
         for outage in state.outages
         if outage.is_leaderless and outage.is_proved
+        for since_ns, until_ns in without((outage.began_ns.latest, _certain_until_ns(outage, state)), outage.sleeps_ns)
     ]
     with_leader = [
         LeadershipInterval(leadership.leader, leadership.term, leadership.since_ns, end_ns(leadership.until_ns))

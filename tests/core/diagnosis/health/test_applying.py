@@ -77,7 +77,11 @@ def test_hang_outlasts_interruption(interruption):
     recover(cluster)
     (outage,) = cluster.state.outages
     assert [other.began_ns for other in incident.outages] == [outage.began_ns]
-    assert 150 * NS <= outage.shortest_ns <= 160 * NS <= outage.longest_ns <= 175 * NS
+    if interruption in ("relaunch", "sleep"):
+        assert 50 * NS <= outage.shortest_ns <= 60 * NS
+        assert outage.record()["unobserved_s"] == 100
+    else:
+        assert 150 * NS <= outage.shortest_ns <= 160 * NS <= outage.longest_ns <= 175 * NS
 
 
 def test_recovery_while_away_has_no_known_end():
