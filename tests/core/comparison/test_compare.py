@@ -140,7 +140,7 @@ def test_summary_of_days_lists_five_changes(tmp_path: Path) -> None:
 
 
 def test_events_of_a_real_cluster_are_counted(tmp_path: Path) -> None:
-    with history_of(real_recording(tmp_path, "etcd-20005")) as history:
+    with history_of(real_recording(tmp_path, "etcd-third-restart")) as history:
         comparison = compare(history, range_choices(history.span, history.span, UTC)[Against.HALVES])
         rows = history.timeline.periods()
         totals = {label: before + after for label, before, after in comparison.counts}

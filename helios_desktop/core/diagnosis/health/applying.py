@@ -26,6 +26,8 @@ def track_applied(history: WriteHistory, observer: ObserverState) -> WriteHistor
     if not statuses or observer.node is None:
         return history
     status = statuses[-1]
+    if status.applied_index is None and status.role is Role.LEADER and history.applied is not None:
+        return replace(history, applied=None)  # nothing could end a hang any more
     if status.applied_index is None or status.revision is not None:
         return history
 
@@ -94,14 +96,15 @@ def is_hung(evidence: Evidence, leader: str | None) -> bool:
     if status is None or status.role is not Role.LEADER or leader not in applied.trusted:
         return False
     has_waited = status.at_ns - applied.waiting_ns >= evidence.scale_duration(_HUNG_NS)
-    if not (has_waited and status.unapplied and _shows_waiting_writes(applied, status)):
+    if not (has_waited and status.applied_index and status.unapplied and _shows_waiting_writes(applied, status)):
         return False
 
     latest_pairs = [observer.report.statuses[-2:] for observer in evidence.valid_observers.values()]
     is_any_catching_up = any(_has_risen(*pair) for pair in latest_pairs if len(pair) == 2)
-    # If the node that was furthest ahead has stopped reporting, it may well be applying entries.
+    # If the node that was furthest ahead has stopped reporting, it may well be applying entries. After an election, it
+    # is more likely the old leader, or has restarted.
     is_furthest_reporting = any(pair[-1].applied_index == applied.index for pair in latest_pairs if pair)
-    return is_furthest_reporting and not is_any_catching_up
+    return (is_furthest_reporting or (status.term or 0) > applied.term) and not is_any_catching_up
 
 
 def track_hang(history: WriteHistory, *, is_hung: bool) -> WriteHistory:

@@ -112,6 +112,28 @@ def test_hung_leader_with_applying_followers_is_no_outage():
     assert not is_critical(health_history + cluster.run(40))
 
 
+def test_survivors_that_hang_behind_the_dead_leader_are_an_outage():
+    cluster = FakeSpecCluster()
+    applied = cluster.commit - 20
+    cluster.fail(["node1"])
+    cluster.elect("node2", 2)
+    for node in THREE[1:]:
+        cluster.own[node]["last_applied"] = applied
+
+    assert cluster.run(30)[-1].writes is Writes.STOPPED
+
+
+def test_hang_ends_if_the_applied_index_is_no_longer_sent():
+    cluster = FakeSpecCluster()
+    hang(cluster)
+    assert cluster.run(20)[-1].writes is Writes.STOPPED
+
+    for fields in cluster.own.values():
+        fields["last_applied"] = None
+
+    assert cluster.run(30)[-1].writes is Writes.WORKING
+
+
 @pytest.mark.parametrize("refresh_entries", [100, 600, 10**9])
 def test_rarely_refreshed_index_proves_nothing(refresh_entries):
     def round_down(data):
