@@ -12,11 +12,26 @@ from tests.support.etcd.outages import OutageCluster
 pytestmark = pytest.mark.slow
 
 
-def test_single_episode_has_no_history() -> None:
+def test_single_event_has_no_history() -> None:
     cluster = OutageCluster()
-    cluster.lose_quorum()
+    cluster.restart("c")
 
     assert cluster.describe()["histories"] == [None]
+
+
+def test_outage_is_listed_with_its_causes() -> None:
+    cluster = OutageCluster()
+    cluster.fail("c")
+    cluster.run(60)
+    cluster.lose_quorum()
+
+    overview = cluster.describe()
+
+    (incident,) = overview["incidents"]
+    first_failure, _second_failure, outage = sorted(
+        overview["histories"][0]["events"], key=lambda event: (event["id"].startswith("outage"), event["since"])
+    )
+    assert first_failure["since"] < incident["since"] == outage["since"]
 
 
 def test_history_matches_the_timeline() -> None:

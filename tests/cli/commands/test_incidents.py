@@ -19,6 +19,9 @@ from helios_desktop.core.model.observation import Observation, Phase
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.recordings.time_parser import BeforeEnd
 from helios_desktop.core.system.files import WriterLock
+from helios_desktop.core.text.formatting import time_text
+from helios_protocol.timestamps import format_timestamp
+from tests.core.diagnosis.health.spec_cluster import FakeSpecCluster
 from tests.support.journals import write_journal
 from tests.support.reducer_driver import NS, STOPPED, ReducerDriver, three_node_driver
 from tests.support.scripted_monitor import monitor_of
@@ -62,6 +65,28 @@ async def test_recording_has_one_line_per_incident(observations: list[Observatio
     assert " ! node2 was " in first
     assert " for 2" in first
     assert " ! node3 was down; lasted at least 19 s. End not recorded." in second
+
+
+async def test_outage_line_has_the_outage_time_but_json_has_the_incident_time(tmp_path: Path) -> None:
+    cluster = FakeSpecCluster()
+    cluster.fail(["node2"])
+    cluster.run(120)
+    cluster.fail(["node1"])
+    cluster.writes = 0
+    cluster.run(30)
+    path = tmp_path / "a.helios"
+    write_journal(path, cluster.observations)
+    (incident,) = cluster.state.open_incidents
+    (outage,) = incident.outages
+
+    (line,) = await show(path)
+    (record,) = map(json.loads, await show(path, as_json=True))
+
+    assert time_text(outage.began_ns.latest, None) in line
+    assert "writes were probably stopped" in line
+    assert "min" not in line
+    assert record["since"] == format_timestamp(incident.faults[0].since_ns)
+    assert record["duration_s"] > 120
 
 
 @pytest.mark.parametrize("has_later_run", [False, True])
