@@ -57,8 +57,8 @@ def _hides_repeats(query: Query) -> bool:
 
 def _repeats_of_wins(timeline: Timeline) -> Iterator[tuple[Row, Event | None]]:
     by_winner = defaultdict[tuple[str, ...], list[Row]](list)
-    for change in timeline.oldest(Query(ALL_KINDS, EventFilter(types=frozenset({_TYPE}))), sys.maxsize):
-        by_winner[change.nodes].append(change)
+    for row in timeline.oldest(Query(ALL_KINDS, EventFilter(types=frozenset({_TYPE}))), sys.maxsize):
+        by_winner[row.nodes].append(row)
 
     for win in timeline.elections():
         if win.type == _TYPE:

@@ -22,9 +22,6 @@ from helios_desktop.service.overview import Overview
 from helios_protocol.timestamps import NS
 from tests.support.reports import Element, section, summary_paragraphs
 
-PENDING_FIXES: Final = {"header verdict", "term beside graph"}
-"""The checks that are skipped until the product is fixed."""
-
 SETTLE_NS: Final = 10 * NS
 """The time before a fault's end in which the monitor may already doubt it."""
 _LENGTH: Final = r"(?=\d)(?:(\d+) h ?)?(?:(\d+) min ?)?(?:([\d.]+) s\b)?"
@@ -149,7 +146,7 @@ def check_header(page: dict[str, Any], state: ClusterState, rows: Sequence[Row])
     for row in (row for row in rows if row.is_lasting):
         if is_watched_loss(row):
             assert not is_shown_as_not_lost(state, row.nodes[0]), (header, row.text)
-        if "cannot write" in row.subject and "header verdict" not in PENDING_FIXES:
+        if "cannot write" in row.subject:
             assert "Writes are probably stopped" not in header, row.text
 
 
@@ -192,6 +189,5 @@ def check_report(page: Element, final: Moment) -> None:
             assert (time.text, length.text) in facts, event.text
         check_lengths([f"{subject} [{length.text}]"], final.rows)
 
-    if "term beside graph" not in PENDING_FIXES:
-        for terms in page.all("section", **{"aria-labelledby": "terms"}):
-            assert terms.one("div", class_="graph-name").one("b").text == str(final.state.term)
+    for terms in page.all("section", **{"aria-labelledby": "terms"}):
+        assert terms.one("div", class_="graph-name").one("b").text == str(final.state.term)
