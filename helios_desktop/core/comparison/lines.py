@@ -21,17 +21,25 @@ from helios_protocol.timestamps import NS
 _MAX_STRIDE: Final = 12
 """Most steps that count as one sample. A gauge that is sent more rarely is sent on change, and holds its value."""
 _MIN_STRIDES: Final = 8
+_MIN_TOTAL: Final = 4
+"""Growth from which a counter has changed if it stood still in the other range."""
 _NEGLIGIBLE_SHARE: Final = 0.05
 """Share of a graph's built-in threshold below which a difference does not matter."""
 
 
 class SampledLine(NamedTuple):
-    """A line's value every `STEP_S`, or NaN where it has none. `period_s` is the usual time between its messages."""
+    """A line's value every `STEP_S`, or NaN where it has none.
+
+    Attributes:
+        period_s: The usual time between its messages.
+        total: How much a counter rose in the range.
+    """
 
     graph: GraphDefinition
     name: str
     values: Array
     period_s: float
+    total: float
 
 
 class GraphChange(NamedTuple):
@@ -70,7 +78,9 @@ def sample_lines(periods: Sequence[GraphPeriod], span: RangeNs) -> dict[SeriesKe
         values = values_at(rates_of(periods, key, samples).covered if key.kind == "counter" else samples, instants_s)
         if not np.isnan(values).all():
             period_s = float(np.median(np.diff(samples.times_s))) if len(samples.times_s) > 1 else STEP_S
-            lines[key] = SampledLine(graph, name, values, period_s)
+            is_within = (span[0] / NS <= samples.times_s[1:]) & (samples.times_s[1:] < span[1] / NS)
+            total = float(np.diff(samples.values)[is_within].clip(0).sum()) if key.kind == "counter" else 0
+            lines[key] = SampledLine(graph, name, values, period_s, total)
     return lines
 
 
@@ -95,17 +105,23 @@ def graph_changes(before: Mapping[SeriesKey, SampledLine], after: Mapping[Series
 
 def _line_change(key: SeriesKey, before: SampledLine | None, after: SampledLine | None) -> GraphChange:
     known = [line for line in (after, before) if line is not None]
-    graph, name, values, _period_s = known[0]
+    graph, name, values, *_rest = known[0]
     old, new = (np.full(len(values), np.nan) if line is None else line.values for line in (before, after))
 
     # Otherwise one odd value of a slow measurement would count as several samples.
     stride = max(1, min(round(max(line.period_s for line in known) / STEP_S), _MAX_STRIDE, len(new) // _MIN_STRIDES))
     with np.errstate(all="ignore"):  # a server's values can overflow a sum
         verdict = judge(old[::stride], new[::stride], _negligible(graph), stride * STEP_S)
-        is_total = key.kind == "counter" and before is not None and after is not None
-        is_total = is_total and bool(np.nansum(old)) != bool(np.nansum(new))
-        if is_total:
-            verdict = Verdict(verdict.outcome, *(round(np.nansum(rates) * STEP_S, 0) for rates in (old, new)))
+
+    is_total = False
+    if before is not None and after is not None and bool(before.total) != bool(after.total):
+        is_total = True
+        outcome = Outcome.AVERAGE if before.total + after.total >= _MIN_TOTAL else Outcome.SAME
+        verdict = Verdict(outcome, before.total, after.total)
+
+    fewer, more = sorted(np.count_nonzero(~np.isnan(values)) for values in (old, new))
+    if verdict.outcome is Outcome.SAME and 2 * fewer < more:
+        verdict = verdict._replace(outcome=Outcome.TOO_LITTLE)  # most of one range had nothing to be compared with
     return GraphChange(graph, _threshold_key(graph, key), name, verdict, is_total)
 
 
@@ -122,8 +138,5 @@ def _threshold_key(graph: GraphDefinition, key: SeriesKey) -> str:
 
 
 def _most_changed(changes: Sequence[GraphChange]) -> GraphChange:
-    # Each election swaps a follower for another, which says nothing about the graph.
-    compared = [change for change in changes if None not in change.verdict]
-    candidates = compared if compared and changes[0].graph.is_followers_only else changes
-    change = max(candidates, key=lambda change: (change.rank, change.verdict.after or 0))
+    change = max(changes, key=lambda change: (change.rank, change.verdict.after or 0))
     return change if len({change.line for change in changes}) > 1 else change._replace(line="")

@@ -124,6 +124,17 @@ def test_summary_and_report_have_the_same_section(journal: Path) -> None:
     assert "sockets" not in markdown
 
 
+def test_burst_is_a_change_and_a_mostly_missing_line_is_not_unchanged(tmp_path: Path) -> None:
+    def values(at_s: int, _rng: random.Random) -> dict[str, float]:
+        return {"errors_total": 500 * (at_s > DEPLOY_S + 300), "latency": 4}
+
+    with history_of(record_plain(tmp_path / "a.journal", [(DEPLOY_S - 150, DEPLOY_S + 605)], values)) as history:
+        rows = list(map(change_cells, compare(history, SIDES).changes))
+
+    assert rows[0] == ("errors_total (total)", "0", "500", "changed")
+    assert [change for name, *_values, change in rows if "latency" in name] == ["too little data"]
+
+
 def test_summary_of_days_lists_five_changes(tmp_path: Path) -> None:
     def values(at_s: int, _rng: random.Random) -> dict[str, float]:
         return {f"gauge_{number}": number if at_s > DEPLOY_S - DAY_S else 1 for number in range(2, 9)}
@@ -139,8 +150,9 @@ def test_summary_of_days_lists_five_changes(tmp_path: Path) -> None:
     assert rest == "2 graphs also changed; 1 graph showed no change."
 
 
-def test_events_of_a_real_cluster_are_counted(tmp_path: Path) -> None:
-    with history_of(real_recording(tmp_path, "etcd-third-restart")) as history:
+def test_events_of_a_real_cluster_are_counted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("helios_desktop.core.comparison.compare.MIN_LENGTH_NS", 30 * NS)  # the recording is short
+    with history_of(real_recording(tmp_path, "etcd-5")) as history:
         comparison = compare(history, range_choices(history.span, history.span, UTC)[Against.HALVES])
         rows = history.timeline.periods()
         totals = {label: before + after for label, before, after in comparison.counts}
