@@ -80,10 +80,10 @@ def test_default_can_raise_a_limit(tmp_path: Path) -> None:
 
     follower.file.path.unlink()
 
-    assert limits_after(SETTLE_S, follower) == (7, 2)
+    assert limits_after(SETTLE_S, follower) == (9, 2)
 
 
-@pytest.mark.parametrize("days", [3, 7])
+@pytest.mark.parametrize("days", [3, 9])
 def test_own_edit_lowers_a_limit_once_it_has_settled(tmp_path: Path, days: int) -> None:
     follower = Follower(tmp_path, WHOLE)
     follower.wait(SETTLE_S)
@@ -94,18 +94,18 @@ def test_own_edit_lowers_a_limit_once_it_has_settled(tmp_path: Path, days: int) 
     assert follower.settings.recording.keep_days == days
     assert limits_after(1, follower) == (days, 20)
     follower.file.path.unlink()
-    assert limits_after(SETTLE_S, Follower(tmp_path, None)) == (7, 20)
+    assert limits_after(SETTLE_S, Follower(tmp_path, None)) == (9, 20)
 
 
 def test_limits_belong_to_the_journal_folder(tmp_path: Path) -> None:
     without_file = Follower(tmp_path / "other", None, journals=tmp_path / "journals")
     elsewhere = Follower(tmp_path / "other", None)
-    assert limits_after(SETTLE_S, without_file) == (7, 2)
+    assert limits_after(SETTLE_S, without_file) == (9, 2)
 
     Follower(tmp_path, WHOLE).poll()
 
     assert limits_after(0, without_file) == (365, 20)
-    assert limits_after(SETTLE_S, elsewhere) == (7, 2)
+    assert limits_after(SETTLE_S, elsewhere) == (9, 2)
 
 
 def test_two_files_do_not_fight_over_one_journal_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

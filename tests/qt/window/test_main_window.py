@@ -403,7 +403,10 @@ async def test_time_format_is_applied_to_all_widgets(watching: MainWindow, host:
 
 
 @pytest.mark.slow
-async def test_settings_error_shows_line_until_fixed(window: MainWindow, host: FakeHost, live: FakeCluster) -> None:
+async def test_settings_error_shows_line_until_fixed(
+    window: MainWindow, host: FakeHost, live: FakeCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("helios_desktop.core.config.settings_follower.SETTLE_S", 0)
     host.settings.put(("window", "times"), "local")
     text = host.settings.file.path.read_text("utf-8")
     host.settings.file.path.write_text("[window]\nthme = 1\ntims = 2\n", "utf-8")

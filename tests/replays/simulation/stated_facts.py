@@ -12,6 +12,7 @@ from typing import Any, Final, NamedTuple
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.health.evidence import Evidence
 from helios_desktop.core.export.summary import ExportSummary, build_summary
+from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.text.formatting import plain_numbers, time_text
 from helios_desktop.core.timeline.incident_description import IncidentDescription, describe_incident
@@ -157,6 +158,8 @@ def check_hindsight(moments: Sequence[Moment], final_rows: Sequence[Row]) -> Non
         was_lost = False
         for state in (moment.state for moment in moments):
             if row.at_ns <= state.now_ns < row.until_ns - SETTLE_NS:
+                # A leader can report a node's return before its own gateway does, which ends the row.
+                was_lost &= state.health.members[node].reachability is not Reachability.REACHABLE
                 assert not (was_lost and is_shown_as_not_lost(state, node)), (state.health.text, row.text)
                 was_lost |= state.health.members[node].is_lost
 

@@ -43,7 +43,7 @@ class Views:
 
     def record(self, view: ClusterWithMonitor) -> None:
         """Give the journal's lock to a view."""
-        view.notifier.follow(Mock(locked_journal=None, recording_path=self.journal))
+        view.notifier.follow(Mock(locked_journal=None, recording_path=self.journal, state=view.state))
 
     async def deliver(self, _channel: object, settings: AlertSettings, notification: Notification) -> None:
         """Record the notification instead of running the command."""
