@@ -36,7 +36,8 @@ def read_status(nomad_url: str) -> dict[str, Any]:
         "state": "Learner" if raft["state"] == "Follower" and voters and address not in voters else raft["state"],
         "term": int(raft["term"]),
         "commit_index": int(raft["commit_index"]),
-        "last_applied": int(raft["applied_index"]),
+        # `applied_index` rises when an entry is queued for the state machine, even if that hangs.
+        "last_applied": int(raft["applied_index"]) - int(raft["fsm_pending"]),
         "leader": agent["stats"]["nomad"]["leader_addr"],
         "peers": sorted(voters - {address}),
     }

@@ -428,8 +428,9 @@ def python_of_a_node(tmp_path: Path) -> Path:
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="an environment has other folders there")
 async def test_sidecar_serves_nomad_with_only_the_gateway_installed(python_of_a_node: Path) -> None:
-    async def respond(_request: web.BaseRequest) -> web.FileResponse:
-        return web.FileResponse(ROOT / "tests/fixtures/nomad-agent-self.json")
+    async def respond(_request: web.BaseRequest) -> web.Response:
+        agent = (ROOT / "tests/fixtures/nomad-agent-self.json").read_text()
+        return web.Response(text=agent.replace('"fsm_pending": "0"', '"fsm_pending": "3"'))
 
     async with RawTestServer(respond) as nomad:
         arguments = ROOT / "server/examples/nomad_sidecar.py", str(nomad.make_url("")), "--port", "0"
@@ -441,6 +442,7 @@ async def test_sidecar_serves_nomad_with_only_the_gateway_installed(python_of_a_
             async with client((await sidecar.stdout.readline()).decode().split()[-1], user="admin") as ws:
                 status = (await received(ws, "status"))["data"]
                 assert status["node_id"] == "127.0.1.1:4647"
+                assert status["last_applied"] == 7 - 3
                 assert status["peers"] == ["127.0.1.2:4647", "127.0.1.3:4647"]
                 await nomad.close()
                 assert (await received(ws, "error"))["data"] == EXAMPLES["error"]

@@ -1,5 +1,6 @@
 """Types for time ranges and uncertain timestamps."""
 
+import re
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
 from operator import itemgetter
@@ -51,3 +52,8 @@ def with_sleep(sleeps: Sequence[RangeNs], sleep: RangeNs) -> tuple[RangeNs, ...]
 def slept_text(period: RangeNs, sleeps: Sequence[RangeNs]) -> str:
     """Format the part of a period in which the monitor slept, like `2 h not observed`."""
     return f"{total_length_text(without(period, without(period, sleeps)))} not observed"
+
+
+def without_slept_texts(text: str) -> str:
+    """Remove each `slept_text` that stands in parentheses after a duration."""
+    return re.sub(r" \([^()]+ not observed\)", "", text)

@@ -18,6 +18,8 @@ from helios_protocol.timestamps import NS
 _HUNG_NS: Final = 9 * NS  # two further statuses, of which one may be early
 _MIN_MOVES: Final = 3  # heuristic: an index that is refreshed only now and then does not move this often in a row
 _MAX_NO_OPS: Final = 4  # heuristic: a long run of terms consists mostly of failed elections, which add no entry
+_MAX_OWN_ENTRIES: Final = 4  # heuristic: Raft's own entries, such as a membership change or a barrier, come singly
+_AFTER_STEADY_NS: Final = 21 * NS // 2  # two statuses, of which one may be late
 
 
 def track_applied(history: WriteHistory, observer: ObserverState) -> WriteHistory:
@@ -31,6 +33,7 @@ def track_applied(history: WriteHistory, observer: ObserverState) -> WriteHistor
     if status.applied_index is None or status.revision is not None:
         return history
 
+    keeps_moving = _keeps_moving(statuses, observer.capabilities.stale_after_ns)
     applied = history.applied
     if applied is None:
         # The monitor may have started after an election.
@@ -42,9 +45,11 @@ def track_applied(history: WriteHistory, observer: ObserverState) -> WriteHistor
             after_ns=statuses[-2].after_ns if len(statuses) > 1 else applied.after_ns,
             trusted=applied.trusted,
             resumed_ns=status.at_ns if applied.is_hung else applied.resumed_ns,
+            steady_ns=status.at_ns if keeps_moving else applied.steady_ns,
+            offset=_constant_offset(statuses),
         )
 
-    if observer.node not in applied.trusted and _keeps_moving(statuses, observer.capabilities.stale_after_ns):
+    if observer.node not in applied.trusted and keeps_moving:
         applied = replace(applied, trusted=(*applied.trusted, observer.node))
     if not applied.waiting_ns and _shows_waiting_writes(applied, status):
         applied = replace(applied, waiting_ns=status.at_ns)
@@ -59,6 +64,12 @@ def _keeps_moving(statuses: Sequence[MemberStatus], max_gap_ns: int) -> bool:
     )
 
 
+def _constant_offset(statuses: Sequence[MemberStatus]) -> int:
+    """Return the number of unapplied entries if it has stayed the same while the applied index rose, or else 0."""
+    counts = {status.unapplied for status in statuses[-_MIN_MOVES:]}
+    return counts.pop() if len(counts) == 1 and len(statuses) > 1 else 0
+
+
 def _has_risen(before: MemberStatus, after: MemberStatus) -> bool:
     return before.applied_index is not None and (after.applied_index or 0) > before.applied_index
 
@@ -69,7 +80,7 @@ def _shows_waiting_writes(applied: ApplyProgress, status: MemberStatus) -> bool:
     Each new leader commits an empty entry (Raft paper §8), which may never reach the state machine.
     """
     no_ops = min(max(0, (status.term or 0) - applied.term), _MAX_NO_OPS)
-    return (status.commit_index or 0) > applied.index + no_ops
+    return (status.commit_index or 0) > applied.index + applied.offset + no_ops
 
 
 def has_unapplied_writes(evidence: Evidence, status: MemberStatus) -> bool:
@@ -97,6 +108,11 @@ def is_hung(evidence: Evidence, leader: str | None) -> bool:
         return False
     has_waited = status.at_ns - applied.waiting_ns >= evidence.scale_duration(_HUNG_NS)
     if not (has_waited and status.applied_index and status.unapplied and _shows_waiting_writes(applied, status)):
+        return False
+
+    # A few entries may be Raft's own, which the state machine never sees, unless clients were writing just before.
+    is_small = status.unapplied - applied.offset <= _MAX_OWN_ENTRIES
+    if is_small and applied.waiting_ns - applied.steady_ns > evidence.scale_duration(_AFTER_STEADY_NS):
         return False
 
     latest_pairs = [observer.report.statuses[-2:] for observer in evidence.valid_observers.values()]

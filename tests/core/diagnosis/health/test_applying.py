@@ -166,3 +166,49 @@ def test_empty_entries_of_new_leaders_are_no_writes(earlier_writes):
         health_history = cluster.write(1) + cluster.run(40)
         assert not is_critical(health_history)
         assert "not_applying" not in {finding.cause for health in health_history for finding in health.findings}
+
+
+@pytest.mark.parametrize(
+    ("idle_statuses", "entries", "level"),
+    [(1, 1, Health.CRITICAL), (2, 1, Health.DEGRADED), (6, 4, Health.DEGRADED), (6, 5, Health.CRITICAL)],
+)
+def test_few_unapplied_entries_only_warn_unless_commits_were_steady(idle_statuses, entries, level):
+    cluster = FakeSpecCluster()
+    hang(cluster)
+
+    cluster.write(*[0] * idle_statuses, entries)
+
+    health = cluster.run(30)[-1]
+    assert health.level is level
+    assert "not_applying" in {finding.cause for finding in health.findings}
+
+
+@pytest.mark.parametrize("offset", [1, 2, 20])
+def test_constant_offset_is_no_backlog(offset):
+    def subtract(data):
+        data["last_applied"] -= offset
+
+    cluster = FakeSpecCluster(spell=subtract)
+    health_history = cluster.write(0, 0, 0, 0, 0, 0)
+    assert "not_applying" not in {finding.cause for health in health_history for finding in health.findings}
+    assert not is_critical(health_history)
+
+    cluster.write(*[50] * 5)
+    hang(cluster)
+    cluster.write(1)
+    assert cluster.run(15)[-1].writes is Writes.STOPPED
+
+
+def test_member_that_catches_up_in_jumps_is_partitioned_only_once_they_stop():
+    cluster = FakeSpecCluster(writes=2_000)
+
+    def causes_after_jump(seconds):
+        cluster.own["node3"] = dict.fromkeys(("commit_index", "last_applied"), cluster.commit - 6_000)
+        return [{finding.cause for finding in health.findings} for health in cluster.run(seconds)]
+
+    cluster.own["node3"] = dict.fromkeys(("commit_index", "last_applied"), cluster.commit)
+    cluster.run(60)
+    causes_after_jump(60)
+
+    assert all(causes == {"lagging"} for causes in causes_after_jump(60))
+    assert causes_after_jump(330)[-1] == {"partitioned"}
