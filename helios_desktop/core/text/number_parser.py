@@ -5,7 +5,8 @@ from decimal import Decimal
 from typing import Final
 
 _AMOUNT: Final = re.compile(r"([-+]?[0-9.,]+(?:[eE][-+]?[0-9]{1,3})?)\s*([^\W\d_]*(?:/s)?|%)")
-_GROUPED: Final = re.compile(r"[-+]?[1-9][0-9]{0,2}(,[0-9]{3})+(\.[0-9]+)?")
+_GROUPED: Final = re.compile(r"[-+]?[1-9][0-9]{0,2}([.,])[0-9]{3}(\1[0-9]{3})*((?!\1)[.,][0-9]+)?")
+"""Digits in groups of three, as in 25,000 and 1.234,5. The first group of the pattern is the separator."""
 _PLAIN: Final = re.compile(r"[-+]?([0-9]+[.,]?[0-9]*|[.,][0-9]+)([eE].+)?")
 _UNIT_SIZES: Final[tuple[dict[str, int], ...]] = (
     {"µs": 1, "ms": 10**3, "s": 10**6, "min": 60 * 10**6, "h": 3600 * 10**6, "days": 86_400 * 10**6},
@@ -40,12 +41,15 @@ def parse_number(text: str, minimum: float, maximum: float, *, unit: str = "", i
 
     amount = _AMOUNT.fullmatch(text.strip().replace("\N{MINUS SIGN}", "-"))
     digits, typed_unit = amount.groups() if amount else ("", "")
-    if _GROUPED.fullmatch(digits):
+    grouped = _GROUPED.fullmatch(digits)
+    could_be_shown = re.fullmatch(r"[^.,]+\.[0-9]+[1-9]", digits) and not is_whole  # as by `plain_number_text`
+    if grouped and not could_be_shown:
         suffix = f" {typed_unit}" if typed_unit else ""
-        suggestion = digits.replace(",", "") + suffix
+        suggestion = digits.replace(grouped[1], "") + suffix
         if _PLAIN.fullmatch(digits) and not is_whole:
-            suggestion += f", or {float(digits.replace(',', '.'))}{suffix} for a decimal"
-        raise NumberError(f"Ambiguous number: a comma can separate thousands or decimals. Type {suggestion}.")
+            suggestion += f", or {plain_number_text(Decimal(digits.replace(',', '.')))}{suffix} for a decimal"
+        mark = "comma" if grouped[1] == "," else "point"
+        raise NumberError(f"Ambiguous number: a {mark} can separate thousands or decimals. Type {suggestion}.")
     if not _PLAIN.fullmatch(digits):
         raise NumberError(f"Not a number: the text has unexpected characters. {advice}, in plain digits.")
 

@@ -26,7 +26,11 @@ def test_accepted(text: str, number: float) -> None:
 @pytest.mark.parametrize(
     ("text", "unit", "message"),
     [
-        ("25,000", "", "Type 25000, or 25.0 for a decimal."),
+        ("25,000", "", "Type 25000, or 25 for a decimal."),
+        ("25.000", "", "a point can separate thousands or decimals. Type 25000, or 25 for a decimal."),
+        ("-1.250 ms", "ms", "Type -1250 ms, or -1.25 ms for a decimal."),
+        ("1.204,5", "", "Type 1204,5."),
+        ("1.024.001", "", "Type 1024001."),
         ("1,500 s", "ms", "Type 1500 s, or 1.5 s for a decimal."),
         ("1,204.5", "", "Type 1204.5."),
         ("1,000,000", "", "Type 1000000."),
@@ -53,12 +57,12 @@ def test_not_a_number(text: str) -> None:
         parse_number(text, 0, 1e6)
 
 
-@pytest.mark.parametrize("text", ["1.5", "0,5", "1.000", "1e-1"])
+@pytest.mark.parametrize("text", ["1.5", "0,5", "1.0", "1e-1"])
 def test_whole_number_has_no_decimals(text: str) -> None:
     with pytest.raises(NumberError, match="Not a whole number"):
         parse_number(text, 0, 3650, is_whole=True)
 
 
-@pytest.mark.parametrize("number", [0, 100, 0.1, 0.1 + 0.2, 5e-15, 1e18, -1e18])
+@pytest.mark.parametrize("number", [0, 100, 25.0, 1.5, 12.345, 0.1, 0.1 + 0.2, 5e-15, 1e18, -1e18])
 def test_displayed_number_is_read_back(number: float) -> None:
     assert parse_number(plain_number_text(number), -1e18, 1e18) == number
