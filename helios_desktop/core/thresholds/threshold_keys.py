@@ -56,4 +56,6 @@ def nearest_key_with_data(key: str, series: Collection[SeriesKey], state: Cluste
 
 
 def _nearest(key: str, candidates: Iterable[str]) -> str:
+    if not key.endswith(":min"):  # a limit that was meant for another statistic would hardly ever fire there
+        candidates = (other for other in candidates if not (other.startswith(LATENCY) and other.endswith(":min")))
     return next(iter(difflib.get_close_matches(key.lower(), list(candidates), 1)), "")

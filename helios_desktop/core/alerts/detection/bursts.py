@@ -13,7 +13,7 @@ from helios_desktop.core.cluster.ingest.coverage import has_just_launched
 from helios_desktop.core.cluster.ingest.staleness import current_latency
 from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState
 from helios_desktop.core.config.settings import AlertKind
-from helios_desktop.core.model.event import Event, LatencyRise, LeaderChange, summary
+from helios_desktop.core.model.event import Event, LatencyRise, LeaderChange, sanitize_line, summary
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.text.formatting import age_text
 from helios_desktop.core.text.sentences import as_sentence, plural
@@ -59,6 +59,7 @@ class _Burst:
 
     Attributes:
         last_text: The summary of the last event that this process saw, or "".
+        place: A phrase like " on n1" if that summary does not name its node, or "".
         observer: The server that reported that event.
         seen_count: The number of events that this process saw.
         earlier_count: The number of events before this process began to watch.
@@ -69,6 +70,7 @@ class _Burst:
     since_ns: EpochNs
     quiet_ns: DurationNs = 0
     last_text: str = ""
+    place: str = ""
     observer: str = ""
     seen_count: int = 0
     earlier_count: int = 0
@@ -83,13 +85,13 @@ class _Burst:
         """Return a text like `3 leader changes. The last: n1 → n2, term 7.`, with `ending` after the count."""
         if self.count == 1 and self.last_text and not ending:
             is_named = noun == BURST_NOUNS["latency_spike"]  # a spike's summary begins with the noun
-            return as_sentence(self.last_text if is_named else f"{noun}: {self.last_text}")
+            return as_sentence(self.last_text if is_named else f"{noun}{self.place}: {self.last_text}")
 
         count = plural(self.count, noun)
         text = f"At least {count}{ending}." if self.earlier_count else f"{count}{ending}."
         if not self.last_text:
             return text
-        return f"{text} {as_sentence(f'The last: {self.last_text}')}"
+        return f"{text} {as_sentence(f'The last{self.place}: {self.last_text}')}"
 
 
 class BurstWatch:
@@ -135,6 +137,8 @@ class BurstWatch:
             burst.seen_count += 1
             burst.quiet_ns = 0
             burst.last_text = summary(event)
+            if kind == "server_error":  # the other summaries name their nodes
+                burst.place = f" on {sanitize_line(event.node or event.observer)}"
             burst.observer = event.observer
 
     def check(self, state: ClusterState, entries: Mapping[AlertKind, LoggedAlert]) -> ConditionReport:

@@ -2,8 +2,10 @@
 
 import pytest
 
+from helios_desktop.core.alerts.detection.cluster import find_conditions
 from helios_desktop.core.diagnosis.incidents.grouping import LONG_RUNNING_NS
 from helios_desktop.core.diagnosis.incidents.rows import incident_row
+from helios_desktop.core.diagnosis.rules.rule import HEALTH
 from helios_desktop.core.model.observation import Cause
 from helios_protocol.timestamps import NS
 from tests.core.diagnosis.health.spec_cluster import FIVE, FakeSpecCluster, address_of
@@ -179,3 +181,38 @@ def test_stall_after_an_outage_alerts() -> None:
         "Writes are probably stopped: node2 and node3 are not responding.",
         f"Commits have stopped. {STALL}",
     ]
+
+
+def test_resolution_after_a_relaunch_names_each_dead_node_and_the_unobserved_time_once() -> None:
+    cluster = FakeSpecCluster()
+    for node in THREE:
+        cluster.report_uptime(node, 90_000)
+    cluster.fail(THREE[1:])
+    cluster.write(*[0] * 14)
+
+    cluster.relaunch(address_of("node1"), away_s=960)
+    cluster.reconnect(THREE[1:])
+    for node in THREE[1:]:
+        cluster.report_uptime(node, 480)
+    cluster.write(*[50] * 14)
+
+    ended = find_conditions(cluster.state, cluster.events).ended["incident", HEALTH]
+    assert "node2 and node3 were down" in ended.text
+    assert (ended.text.count("node3"), ended.text.count("not observed")) == (1, 1)
+
+
+def test_resolution_gives_only_the_total_of_the_unobserved_time() -> None:
+    cluster = FakeSpecCluster()
+    cluster.fail(THREE[1:])
+    cluster.write(*[0] * 6)
+    for away_s in (60, 960):
+        cluster.relaunch(address_of("node1"), away_s=away_s)
+        cluster.fail(THREE[1:])
+        cluster.run(30)
+
+    cluster.reconnect(THREE[1:])
+    cluster.write(*[50] * 14)
+
+    ended = find_conditions(cluster.state, cluster.events).ended["incident", HEALTH]
+    assert ended.text.count("not observed") == 1
+    assert ended.text.endswith("17 min not observed.")
