@@ -11,8 +11,9 @@ Choose *Settings…* (Ctrl+,) in the app, or edit `settings.toml` (on Linux in `
 apply within seconds.
 
 An error is reported with its line. Until the file is valid and has been unchanged for 5 s, whatever is invalid
-or missing keeps its previous value (at a launch, its default), and no history is deleted. So a typo or a slow save
-resolves no alert.
+or missing keeps its previous value (at a launch, its default, or an open breach's threshold). So a typo or a slow save
+resolves no alert. No history is deleted meanwhile, unless only thresholds have errors;
+`doctor` and a recorder's page say so.
 """
 SERVER_HEAD = """\
 # Server configuration

@@ -2,7 +2,8 @@
 
 A value that the file names applies at once. The absence of a value counts only if the file is *final*: valid, and
 unchanged for `SETTLE_S`. During a save, the file can be missing, empty or half-written, and an invalid line looks like
-a deleted one. So until the file is final, whatever it lacks keeps its previous value, and no history is deleted.
+a deleted one. So until the file is final, whatever it lacks keeps its previous value, and no history is deleted. Errors
+that are confined to thresholds hide no limit on history, so they do not suspend the deletion.
 """
 
 import asyncio
@@ -26,6 +27,8 @@ POLL_S: Final = 1.0
 """The file is polled, because notifications get lost when its folder is replaced or a link is switched."""
 SETTLE_S: Final = 5.0
 """Time for which the file must stay unchanged before a save counts as complete."""
+_SUSPENSION_NOTICE_S: Final = 600.0
+"""Time without deletion that no longer looks like an edit in progress."""
 _UNLIMITED_BYTES: Final = 2**62
 
 
@@ -56,6 +59,10 @@ class SettingsFollower:
         self._version = file_version(file.path)
         self._changed_s = now_s() - _age_s(file.path)
         self._is_final = False
+        self._was_final = False
+        self._are_limits_final = False
+        self._deleted_s = self._changed_s
+        """The last time at which history could be deleted. Of the time before the launch, only the file's age tells."""
 
         self._named: Values = {}
         """The values that the file names, plus those that it has lost since it was last final."""
@@ -70,8 +77,26 @@ class SettingsFollower:
         return self.settings.alerts
 
     def retention(self) -> RetentionLimits:
-        """Return the limits for the journals. Only the free disk space limit applies until the file is final."""
+        """Return the limits for the journals. Only the free disk space limit applies until the others are final."""
         return self._retention
+
+    def is_complete(self) -> bool:
+        """Return whether the file has been final since the launch. Until then, a setting that it lacks is unknown."""
+        return self._was_final
+
+    @property
+    def retention_problem(self) -> str:
+        """The error that keeps history from being deleted, or ""."""
+        if beyond_thresholds(self.problems):
+            return f"No history is deleted while {self.file.path.name} has errors."
+        return self.remembered.problem
+
+    @property
+    def retention_warning(self) -> str:
+        """Why no history is deleted, if that has lasted for ten minutes, or else ""."""
+        if self._retention.age_s < math.inf or self._now_s() - self._deleted_s < _SUSPENSION_NOTICE_S:
+            return ""
+        return self.retention_problem or f"No history is deleted while {self.file.path.name} keeps changing."
 
     def poll(self) -> bool:
         """Look for a change of the file, and return whether `settings` or `problems` have changed."""
@@ -93,7 +118,7 @@ class SettingsFollower:
             self._read()
 
         named_limits = {key: self._named["recording", key] for key in LIMIT_KEYS if ("recording", key) in self._named}
-        limits = self.remembered.in_force(named_limits, is_final=self._is_final)
+        limits = self.remembered.in_force(named_limits, is_final=self._are_limits_final)
         in_force = dict(self._named)
         in_force.update((("recording", key), limit) for key, limit in limits.items())
         if in_force != self._in_force:
@@ -102,7 +127,8 @@ class SettingsFollower:
 
         recording = self.settings.recording
         retention = RetentionLimits(math.inf, _UNLIMITED_BYTES, round(recording.free_gb * GIB))
-        if self._is_final and not self.remembered.problem:
+        if self._are_limits_final and not self.remembered.problem:
+            self._deleted_s = self._now_s()
             retention = replace(
                 retention, age_s=recording.keep_days * DAY_S, size_bytes=round(recording.largest_gb * GIB)
             )
@@ -118,6 +144,11 @@ class SettingsFollower:
 
         is_settled = self._now_s() - self._changed_s >= SETTLE_S
         self._is_final = is_settled and not problems
+        self._was_final |= self._is_final
+        self._are_limits_final = is_settled and not beyond_thresholds(problems)
+
+        if self._are_limits_final:
+            self._named = {path: value for path, value in self._named.items() if path[-1] not in LIMIT_KEYS}
         self._named = values if self._is_final else {**self._named, **values}
         if problems or is_settled or self._is_own_save:
             self.problems = problems

@@ -41,13 +41,56 @@ def test_defaults_apply_if_no_limit_was_ever_named(tmp_path: Path) -> None:
     assert not (tmp_path / "journals").exists()
 
 
-@pytest.mark.parametrize("error", ["keep_days = 3d", "keep_days = 3\n[alerts.thresholds.orders]\nterm = 5ms"])
-def test_any_error_deletes_nothing_and_keeps_the_reserve(tmp_path: Path, error: str) -> None:
+@pytest.mark.parametrize("error", ["keep_days = 3d", "keep_day = 30"])
+def test_error_deletes_nothing_and_keeps_the_reserve(tmp_path: Path, error: str) -> None:
     follower = Follower(tmp_path, WHOLE)
     follower.file.path.write_text(f"[recording]\n{error}\n")
 
     assert limits_after(60, follower) is None
     assert follower.retention().free_bytes == 4 * GIB
+
+
+@pytest.mark.parametrize(
+    "entry", ["term = 5ms", "term = { above = 5ms }", 'term = { above = "5" }', "term = { above = 5"]
+)
+def test_invalid_threshold_does_not_suspend_retention(tmp_path: Path, entry: str) -> None:
+    follower = Follower(tmp_path, f"[recording]\nkeep_days = 3\n[alerts.thresholds.orders]\n{entry}\n")
+
+    assert limits_after(600, follower) == (3, 2)
+    assert follower.problems
+    assert not follower.retention_problem
+    assert not follower.is_complete()
+
+    follower.file.path.write_text(f"[alerts.thresholds.orders]\n{entry}\n")
+    assert limits_after(SETTLE_S, follower) == (9, 2)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "[alerts.thresholds.a:1]\nterm = { above = 5 }\nkeep_days = 365\n",
+        "[alerts.thresholds.orders]\nterm = { above = 5\n[recording]\nkeep_days = 365\n",
+        '[recording]\nkeep_days = "365"\n[alerts.thresholds.orders]\n' + "".join(f"g{n} = 5\n" for n in range(60)),
+    ],
+    ids=["skipped table", "open brace", "many errors"],
+)
+def test_invalid_threshold_cannot_hide_a_limit(tmp_path: Path, text: str) -> None:
+    assert limits_after(60, Follower(tmp_path, text)) in (None, (365, 2))
+
+
+def test_suspension_is_announced_after_ten_minutes(tmp_path: Path) -> None:
+    follower = Follower(tmp_path, WHOLE)
+    follower.wait(3600)
+    follower.file.path.write_text("[recording]\nkeep_days = 3d\n")
+
+    follower.wait(599)
+    assert not follower.retention_warning
+    follower.wait(1)
+    assert follower.retention_warning == "No history is deleted while settings.toml has errors."
+
+    follower.file.path.write_text(WHOLE)
+    follower.wait(SETTLE_S)
+    assert not follower.retention_warning
 
 
 def test_half_written_file_deletes_nothing_and_lowers_no_remembered_limit(tmp_path: Path) -> None:

@@ -18,6 +18,7 @@ from helios_desktop.core.projection.history.metric_history import MAX_NAMES
 from helios_desktop.core.projection.history.series import Series
 from helios_desktop.core.thresholds.breaches import BreachTracker
 from helios_desktop.core.thresholds.readings import GraphReader
+from helios_desktop.core.thresholds.threshold_keys import nearest_key_with_data, unknown_graph_text
 from helios_desktop.core.thresholds.watch import has_data
 from helios_desktop.core.timeline.breach_rows import BreachRowBuilder
 from helios_protocol.topics import Topic
@@ -219,6 +220,67 @@ def test_removal_resolves_an_alert_that_awaits_calm_minutes() -> None:
 
     assert cluster.statuses == 2 * ONCE
     assert cluster.notified[-1].text.endswith(THRESHOLD_REMOVED)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("resumes", [True, False], ids=["own breach", "only the log"])
+def test_mistyped_threshold_keeps_its_alert_after_a_launch(resumes):
+    cluster = breached()
+    log = cluster.notifier.shared_log
+    is_complete = False
+
+    cluster.settings = settings_with({})
+    cluster.replace_alerting(lambda: is_complete)
+    cluster.notifier.merge(log)
+    cluster.replace_monitor(resumes=resumes)
+    cluster.report(60, queue=150)
+    assert [entry.resolved for entry in cluster.notifier.shared_log.values()] == [None]
+    assert (QUEUE in cluster.state.breaches) is resumes
+
+    is_complete = True
+    cluster.report(40, queue=150)
+    assert THRESHOLD_REMOVED in cluster.resolution
+
+
+@pytest.mark.slow
+def test_breach_of_a_mistyped_threshold_can_recover():
+    cluster = breached()
+    log = cluster.notifier.shared_log
+
+    cluster.settings = settings_with({})
+    cluster.replace_alerting(lambda: False)
+    cluster.notifier.merge(log)
+    cluster.replace_monitor(resumes=True)
+    cluster.report(5, queue=150)
+    cluster.report(45, queue=5)
+
+    assert [(breach.is_end_seen, breach.reason) for breach in cluster.closed] == [(True, None)]
+    assert THRESHOLD_REMOVED not in cluster.resolution
+
+
+@pytest.mark.parametrize("statistic", ["p50", "p99", "mean", "median"])
+def test_threshold_is_never_pointed_to_the_minimum(statistic):
+    cluster = ThresholdCluster({})
+    cluster.report(2, latency=3)
+
+    def advice(key):
+        return nearest_key_with_data(key, cluster.monitor.series.keys(), cluster.state) + unknown_graph_text(key)
+
+    assert ":min" in advice("latency:apend_entries:min")
+    assert ":min" not in advice(f"latency:append_entries:{statistic}")
+
+
+def test_one_step_of_a_counter_does_not_last():
+    cluster = ThresholdCluster({ERRORS: Threshold(above=0, for_s=3)})
+    cluster.report(7, errors=1_000)
+
+    cluster.report(1, errors=1_010)
+    cluster.report(9)
+    assert cluster.statuses == []
+
+    for step in range(2, 14):
+        cluster.report(1, errors=1_000 + 10 * step)
+    assert cluster.statuses == ["active"]
 
 
 def test_removal_between_runs_resolves_with_that_reason() -> None:

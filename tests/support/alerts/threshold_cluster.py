@@ -94,12 +94,16 @@ class ThresholdCluster(ClusterWithMonitor):
         self.alerting.follow(self.monitor)
         self.live(*THREE)
 
-    def replace_alerting(self) -> None:
+    def replace_alerting(self, is_complete=lambda: True) -> None:
         """Forget all alerts, as a new process does. Call `replace_monitor` next."""
         self.alerting.stop()
         self.notifier = Notifier(lambda: self.settings, None, is_muted=lambda: self.is_muted, now=lambda: self.clock)
         self.alerting = ClusterAlerting(
-            lambda: self.settings, self.notifier, notify=self.notified.append, now=lambda: self.clock
+            lambda: self.settings,
+            self.notifier,
+            notify=self.notified.append,
+            now=lambda: self.clock,
+            is_complete=is_complete,
         )
 
     @property

@@ -82,8 +82,8 @@ def test_storm_is_one_alert_resolved_with_a_count() -> None:
     cluster.report(10)
 
     assert cluster.texts == [
-        "Server error: Bad segment 0.",
-        "10 server errors, then none for 30 s. The last: Bad segment 8.",
+        "Server error on node2: Bad segment 0.",
+        "10 server errors, then none for 30 s. The last on node2: Bad segment 8.",
     ]
     assert cluster.entry.resolved is not None
     assert cluster.entry.resolved.text == cluster.notified[-1].text
@@ -99,7 +99,7 @@ def test_event_right_after_a_resolution_starts_a_new_alert() -> None:
 
     cluster.send_errors(1)
 
-    assert cluster.texts[2:] == ["Server error: Bad segment 0."]
+    assert cluster.texts[2:] == ["Server error on node2: Bad segment 0."]
 
 
 @pytest.mark.slow
@@ -178,7 +178,7 @@ def test_choosing_a_kind_does_not_alert_about_the_past(settings: AlertSettings) 
     assert not cluster.notified
 
     cluster.send_errors(1)
-    assert cluster.texts == ["Server error: Bad segment 0."]
+    assert cluster.texts == ["Server error on node2: Bad segment 0."]
 
 
 def test_turning_a_kind_off_resolves_its_alert() -> None:
@@ -199,7 +199,7 @@ def test_stopped_node_and_dropped_messages_are_no_server_errors() -> None:
     cluster.frame("node2", "error", {"error": "Too slow", "lost": 3})
     cluster.send_errors(1)
 
-    assert cluster.texts == ["Server error: Bad segment 0."]
+    assert cluster.texts == ["Server error on node2: Bad segment 0."]
 
 
 def test_leader_change_between_runs_does_not_alert() -> None:
@@ -276,3 +276,30 @@ def test_large_count_is_stored_in_steps() -> None:
     entry = with_count(cluster.entry, 1_000)
 
     assert [with_count(entry, count).count for count in (5, 1_010, 1_011)] == [1_000, 1_000, 1_011]
+
+
+def test_next_run_keeps_one_burst_for_its_logged_alert() -> None:
+    cluster = Cluster()
+    cluster.send_errors(2)
+    successor = successor_of(cluster)
+
+    successor.report(2)
+    successor.send_errors(1)
+
+    assert successor.alerting._bursts.counts == {"server_error": 3}
+
+
+@pytest.mark.slow
+def test_mistyped_kinds_do_not_resolve_a_burst_after_a_launch() -> None:
+    cluster = Cluster()
+    cluster.send_errors(1)
+    successor = successor_of(cluster)
+    successor.settings = replace(CHOSEN, kinds=AlertSettings().kinds)
+    successor.alerting._is_complete = lambda: False
+
+    successor.report(40)
+    assert successor.entry.resolved is None
+
+    successor.alerting._is_complete = lambda: True
+    successor.report(40)
+    assert successor.entry.resolved is not None
