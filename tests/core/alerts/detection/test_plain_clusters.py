@@ -215,4 +215,4 @@ def test_resolution_gives_only_the_total_of_the_unobserved_time() -> None:
 
     ended = find_conditions(cluster.state, cluster.events).ended["incident", HEALTH]
     assert ended.text.count("not observed") == 1
-    assert ended.text.endswith("17 min not observed.")
+    assert ended.text.endswith("17\N{NO-BREAK SPACE}min not observed.")
