@@ -42,7 +42,8 @@ def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: Epoch
             messages.update(body for body in message.polled if _must_poll(observer, topic, body, now_ns))
 
     is_pushing = observer.capabilities.pushes_changes
-    if is_missing_status(observer, now_ns) or (not is_pushing and observer.report.reported_ns < _lost_ns(state)):
+    is_overdue = is_missing_status(observer, now_ns, observer.capabilities.status_period_ns + NS)
+    if is_overdue or (not is_pushing and observer.report.reported_ns < _lost_ns(state)):
         messages.add(Status)
     return frozenset(messages)
 

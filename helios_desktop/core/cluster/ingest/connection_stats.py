@@ -40,7 +40,6 @@ _MAX_QUOTE_LENGTH: Final = 10_000
 
 Gaps = tuple[Gap, ...]
 
-STATUS_OVERDUE_NS: Final = STATUS_PERIOD_NS + NS
 """Time without a WebSocket status after which the status is requested over REST."""
 OTHER_TYPES: Final = "other"
 _RATE_WINDOW_NS: Final = 10 * NS
@@ -441,7 +440,7 @@ def is_reported_down(observer: ObserverState) -> bool:
     return observer.report.stopped is not None
 
 
-def is_missing_status(observer: ObserverState, now_ns: EpochNs, within_ns: int = STATUS_OVERDUE_NS) -> bool:
+def is_missing_status(observer: ObserverState, now_ns: EpochNs, within_ns: int) -> bool:
     """Return whether a WebSocket status message is expected, but none has arrived in the last `within_ns`.
 
     No status is expected if the Status topic is off, the connection is not live, or the gateway reports that its node

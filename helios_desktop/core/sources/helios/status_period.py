@@ -1,0 +1,46 @@
+"""Learn the status period of a plain gateway that reports less often than the guide's 5 s."""
+
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS
+from helios_protocol.timestamps import NS, DurationNs, EpochNs
+
+_MAX_PERIOD_NS: Final = 30 * NS
+_MIN_INTERVAL_NS: Final = NS // 2  # closer statuses are a greeting or a backlog
+_JITTER_SHARE: Final = 0.2
+
+
+class StatusPeriod(Struct, frozen=True, gc=False):
+    """A gateway's status period. Two equal intervals in a row change it, so that a missed status does not.
+
+    Attributes:
+        period_ns: The period, in whole seconds. It is never shorter than the guide's.
+        is_settled: Whether this connection has shown the guide's period. Slower statuses are then a symptom.
+        last_ns: The arrival of the last status, or 0 if the time until the next one would prove nothing.
+        interval_ns: The time between the last two statuses, or 0.
+    """
+
+    period_ns: DurationNs = STATUS_PERIOD_NS
+    is_settled: bool = False
+    last_ns: EpochNs = 0
+    interval_ns: DurationNs = 0
+
+    def after_status(self, at_ns: EpochNs) -> StatusPeriod:
+        """Return the period after a status that the gateway has pushed."""
+        if self.is_settled:
+            return self
+        interval_ns = at_ns - self.last_ns if self.last_ns else 0
+        shorter_ns, longer_ns = sorted((interval_ns, self.interval_ns))
+        period_ns = max(STATUS_PERIOD_NS, round((shorter_ns + longer_ns) / 2 / NS) * NS)
+
+        is_regular = shorter_ns >= _MIN_INTERVAL_NS and longer_ns - shorter_ns <= _JITTER_SHARE * shorter_ns
+        if not is_regular or period_ns > _MAX_PERIOD_NS + NS:
+            return replace(self, last_ns=at_ns, interval_ns=interval_ns)
+        return StatusPeriod(period_ns, period_ns == STATUS_PERIOD_NS, at_ns, interval_ns)
+
+    def interrupted(self) -> StatusPeriod:
+        """Return the period after an error or a pause in the subscription, either of which can replace a status."""
+        return StatusPeriod(self.period_ns, self.is_settled)
