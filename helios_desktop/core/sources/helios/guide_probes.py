@@ -173,6 +173,7 @@ def _judge_tokens(results: ProbeResults, intruders: Mapping[str, _Probe], *, can
     if admitted:
         results.findings.append(f"A socket with {' or '.join(admitted)} gets data. Anyone who can connect can watch.")
     results.untested += (name for name in _BAD_TOKENS if name not in (*admitted, *refused))
+    results.untested.append("`?token=`, which the guide's clients use")  # it would put a valid token in the logs
 
 
 def _names(topics: set[Topic] | frozenset[Topic]) -> str:

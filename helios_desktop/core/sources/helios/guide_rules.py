@@ -17,7 +17,16 @@ from helios_desktop.core.sources.helios.codec import parse_json
 from helios_desktop.core.sources.net.failures import detail_of
 from helios_protocol.json_codec import encode
 from helios_protocol.message_types import MESSAGE_TYPES, SUBSCRIPTIONS, keys_of, topic_of, type_of
-from helios_protocol.messages import DISTRIBUTIONS, CustomMetrics, DecodedFrame, Malformed, Metric, Stats, Unknown
+from helios_protocol.messages import (
+    DISTRIBUTIONS,
+    CustomMetrics,
+    DecodedFrame,
+    Malformed,
+    Metric,
+    Stats,
+    Status,
+    Unknown,
+)
 from helios_protocol.timestamps import parse_duration, parse_timestamp
 
 PUSHED_TYPES: Final = tuple(dict.fromkeys(type_of(kind.body) for name, kind in MESSAGE_TYPES.items() if topic_of(name)))
@@ -109,6 +118,15 @@ def findings_in(text: str, frame: DecodedFrame) -> Iterator[Finding]:
         yield Finding((name,), f"{name or 'A message'}: {reason}. The app {_consequence(frame, ())}.")
 
 
+def foreign_leader_finding(status: Status) -> str:
+    """Return the finding if a status names a leader that is none of its members, or else ""."""
+    leader = status.leader
+    if not leader or not isinstance(leader, str) or status.peers is None or leader in (status.node_id, *status.peers):
+        return ""
+    problem = f"is {_quoted(leader)}; expected `node_id` or one of `peers`"
+    return f"status: `leader` {problem}. The app cannot match the nodes, and never shows them as healthy."
+
+
 def _data_mistakes(message_type: str, message: dict[str, Any]) -> Iterator[_Mistake]:
     data = message.get("data")
     if data is None or (message_type == "custom_metrics" and not isinstance(data, dict)):
@@ -120,7 +138,10 @@ def _data_mistakes(message_type: str, message: dict[str, Any]) -> Iterator[_Mist
                 yield from _mistakes(metric, Metric, (name,))
     elif message_type == "latency" and isinstance(data, dict) and isinstance(data.get("aggregated"), dict):
         for name, stats in islice(data["aggregated"].items(), _MAX_ITEMS):
-            yield from _mistakes(stats, Stats, ("aggregated", name))
+            is_empty = isinstance(stats, dict) and stats.get("count") == 0  # without calls, there is no average
+            for mistake in _mistakes(stats, Stats, ("aggregated", name)):
+                if not (is_empty and stats.get(mistake.key, 0) is None):
+                    yield mistake
     else:
         yield from _mistakes(data, MESSAGE_TYPES[message_type].body, (), keys_of(message_type).required)
 

@@ -17,7 +17,7 @@ from helios_desktop.core.sources.helios.client import (
     TOO_BIG,
     GatewayClient,
 )
-from helios_desktop.core.sources.helios.codec import split_frame
+from helios_desktop.core.sources.helios.codec import is_batch, split_frame
 from helios_desktop.core.sources.helios.subscription_check import SubscriptionCheck
 from helios_desktop.core.sources.helios.topic_filter import TopicFilter
 from helios_desktop.core.sources.net.failures import Failure, detail_of
@@ -47,6 +47,8 @@ class LiveSocket:
         opened_ns: Time at which the socket opened.
         is_relay: Whether the server is a relay, which forwards its own observations of a cluster.
         has_message: Whether a message has been received.
+        has_binary_frames: Whether a frame was binary instead of text.
+        has_batches: Whether a frame had several messages.
         last_text: The last message forwarded to the monitor, or "". Provides the position to resume from.
         topic_filter: Drops the messages of topics that are turned off.
         subscription_check: Detects that the gateway keeps sending such messages.
@@ -60,6 +62,8 @@ class LiveSocket:
     opened_ns: EpochNs
     is_relay: bool = False
     has_message: bool = False
+    has_binary_frames: bool = False
+    has_batches: bool = False
     last_text: str = ""
     topic_filter: TopicFilter = field(default_factory=TopicFilter)
     subscription_check: SubscriptionCheck = field(default_factory=SubscriptionCheck)
@@ -109,6 +113,8 @@ class LiveSocket:
             text = frame.data if isinstance(frame.data, str) else frame.data.decode("utf-8", "replace")
             if self.is_relay:
                 return gateway.redactor.data(text)
+            self.has_binary_frames |= isinstance(frame.data, bytes)
+            self.has_batches = self.has_batches or is_batch(text)
             self.unread[ws] = split_frame(text)
 
     def close_reason(self, last: aiohttp.WSMessage) -> Failure:
@@ -117,6 +123,8 @@ class LiveSocket:
             text = f"close code {last.data}"
             if last.extra:
                 text += f": {last.extra}"
+            if last.data == aiohttp.WSCloseCode.POLICY_VIOLATION and not self.has_message:
+                return Failure(Cause.BAD_CREDENTIALS, detail_of(text))  # many servers check the token after the upgrade
             return Failure(_CAUSES.get(last.data, Cause.SERVER_CLOSED), detail_of(text))
         if last.type is not aiohttp.WSMsgType.ERROR:
             return Failure(Cause.SERVER_CLOSED, f"closed without a reason (code {self.ws.close_code})")

@@ -177,7 +177,7 @@ class HttpClient:
         headers = response.headers
         # A gateway only issues Bearer challenges, so any other challenge comes from a different server.
         has_own_login = "bearer" not in headers.get(hdrs.WWW_AUTHENTICATE, "bearer").lower()
-        is_foreign = is_web_page(headers, body) or (has_own_login and not response.ok)
+        is_foreign = is_web_page(headers, body, response.status) or (has_own_login and not response.ok)
         failure = interception(
             response.status,
             headers.get(hdrs.LOCATION, ""),

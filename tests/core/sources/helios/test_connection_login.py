@@ -281,6 +281,17 @@ def test_login_is_allowed_after_lockout() -> None:
     assert driver.give(Connect(), after_s=10) == [LogIn(2, LOGIN_PATHS[0])]
 
 
+def test_second_login_limit_in_a_row_waits_a_minute() -> None:
+    driver = connecting()
+    driver.give(LoginFailed(1, Failure(Cause.TOO_MANY_LOGINS)))
+    assert driver.give(Connect(), after_s=2) == [LogIn(2, LOGIN_PATHS[0])]
+
+    driver.give(LoginFailed(2, Failure(Cause.TOO_MANY_LOGINS)))
+
+    assert driver.give(Connect(), after_s=59) == []
+    assert driver.give(Connect(), after_s=10) == [LogIn(3, LOGIN_PATHS[0])]
+
+
 def test_revoked_token_is_kept_if_there_is_no_login() -> None:
     driver = live(token="given")
     driver.lose(Cause.REVOKED)

@@ -180,7 +180,8 @@ class _Simulation:
                 if change.phase is Phase.BACKOFF:
                     assert change.retry_at_ns is not None
                     least_s = MAX_BACKOFF_S / 2 if change.cause is Cause.TOO_MANY else 1
-                    assert least_s * NS <= change.retry_at_ns - self.now_ns <= MAX_BACKOFF_S * NS
+                    most_s = MAX_BACKOFF_S + (60 if change.cause is Cause.TOO_MANY_LOGINS else 0)
+                    assert least_s * NS <= change.retry_at_ns - self.now_ns <= most_s * NS
 
     def count_request(self) -> None:
         """Count a request, and assert that only a few occur in a row without a command or deadline."""

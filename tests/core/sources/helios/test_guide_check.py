@@ -21,15 +21,15 @@ def message(message_type: str, data: object = None, *, drop: str = "", **changes
     return {"type": message_type, "timestamp": TIMESTAMP, "data": data}
 
 
-def conclusion(*messages: object, watched_s: float = 0):
+def conclusion(*messages: object, every_s: int = 0):
     check = HeliosGuideCheck()
-    for each in messages:
-        check.read(each if isinstance(each, str) else json.dumps(each))
-    return check.conclusion(watched_s)
+    for place, each in enumerate(messages):
+        check.read(each if isinstance(each, str) else json.dumps(each), place * every_s * 10**9)
+    return check.conclusion()
 
 
 def test_the_guides_own_examples_pass() -> None:
-    result = conclusion(*map(message, [*KEYED_TYPES, "custom_metrics"]))
+    result = conclusion(*map(message, [*(name for name in KEYED_TYPES if name != "error"), "custom_metrics"]))
 
     assert (result.outcome, result.text) == (Outcome.OK, "No difference found.")
 
@@ -42,10 +42,11 @@ def test_what_the_guide_leaves_open_passes() -> None:
         message("custom_metrics", gone=None, sizes={"type": "histogram", "observations": [1]}),
         {"type": "pong"},
         *({"type": extra} for extra in ("welcome", "stats", "leader_change")),
-        watched_s=6,
+        message("latency", {"aggregated": {"vote": dict.fromkeys(STATS) | {"count": 0}}}),
     )
 
-    assert result.text == "No difference found. Not seen: state_change, peer_change, latency, snapshot."
+    assert result.text == "No difference found. Not seen: state_change, peer_change, snapshot."
+    assert result.brief == "4 of 7 message types"
 
 
 @pytest.mark.parametrize(("name", "key"), [(name, key) for name in KEYED_TYPES for key in keys_of(name).required])
@@ -103,9 +104,26 @@ def test_findings_are_bounded() -> None:
     assert len(conclusion(*empty_messages, *near_misses).findings) == MAX_FINDINGS
 
 
-@pytest.mark.parametrize(("count", "watched_s", "is_late"), [(1, 6, True), (2, 6, False), (1, 3, False)])
-def test_status_is_due_every_five_seconds(count: int, watched_s: int, *, is_late: bool) -> None:
-    assert bool(conclusion(*[message("status")] * count, watched_s=watched_s).findings) is is_late
+@pytest.mark.parametrize("count", [2, 30])
+@pytest.mark.parametrize(("every_s", "is_late"), [(5, False), (7, True)])
+def test_status_is_due_every_five_seconds(count: int, every_s: int, *, is_late: bool) -> None:
+    assert bool(conclusion(*[message("status")] * count, every_s=every_s).findings) is is_late
+
+
+def test_leader_is_named_only_if_it_is_never_a_member() -> None:
+    foreign = message("status", leader="10.0.0.1:7000")
+
+    (finding,) = conclusion(foreign, foreign).findings
+
+    assert finding.startswith('status: `leader` is "10.0.0.1:7000"; expected `node_id` or one of `peers`.')
+    assert not conclusion(foreign, message("status"), foreign).findings
+
+
+def test_error_is_quoted() -> None:
+    result = conclusion(message("status"), message("error"))
+
+    assert result.outcome is Outcome.NOTE
+    assert result.text.startswith("The gateway reported an error: “Failed to retrieve cluster status”.")
 
 
 def test_of_the_go_gateway_only_dropped_messages_are_reported() -> None:

@@ -128,4 +128,5 @@ async def test_correct_gateway_is_not_blamed(habit: str, untested: list[str]) ->
     results = await probed(Gateway(habit, seen=Counter(status=1 if habit == "is slow" else 2)))
 
     assert not results.findings
+    untested = [*untested, "`?token=`"]
     assert [text[: len(start)] for text, start in zip(results.untested, untested, strict=True)] == untested
