@@ -25,7 +25,8 @@ class NumberError(ValueError):
 
 def plain_number_text(number: float | Decimal) -> str:
     """Format a number without rounding, separators or an exponent, so that `parse_number` reads it back."""
-    return f"{Decimal(str(number)).normalize():f}"
+    text = f"{Decimal(str(number)).normalize():f}"
+    return f"{text}0" if _GROUPED.fullmatch(text) else text  # 1.024 could mean 1024
 
 
 def parse_number(text: str, minimum: float, maximum: float, *, unit: str = "", is_whole: bool = False) -> float:
@@ -41,9 +42,7 @@ def parse_number(text: str, minimum: float, maximum: float, *, unit: str = "", i
 
     amount = _AMOUNT.fullmatch(text.strip().replace("\N{MINUS SIGN}", "-"))
     digits, typed_unit = amount.groups() if amount else ("", "")
-    grouped = _GROUPED.fullmatch(digits)
-    could_be_shown = re.fullmatch(r"[^.,]+\.[0-9]+[1-9]", digits) and not is_whole  # as by `plain_number_text`
-    if grouped and not could_be_shown:
+    if grouped := _GROUPED.fullmatch(digits):
         suffix = f" {typed_unit}" if typed_unit else ""
         suggestion = digits.replace(grouped[1], "") + suffix
         if _PLAIN.fullmatch(digits) and not is_whole:

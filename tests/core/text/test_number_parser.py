@@ -12,7 +12,7 @@ from helios_desktop.core.text.number_parser import NumberError, parse_number, pl
     [
         ("0,5", 0.5),
         ("0,125", 0.125),
-        ("1.125", 1.125),
+        ("1.1250", 1.125),
         (".5", 0.5),
         ("1e3", 1000),
         ("\N{MINUS SIGN}2", -2),
@@ -29,6 +29,7 @@ def test_accepted(text: str, number: float) -> None:
         ("25,000", "", "Type 25000, or 25 for a decimal."),
         ("25.000", "", "a point can separate thousands or decimals. Type 25000, or 25 for a decimal."),
         ("-1.250 ms", "ms", "Type -1250 ms, or -1.25 ms for a decimal."),
+        ("65.536", "", "Type 65536, or 65.5360 for a decimal."),
         ("1.204,5", "", "Type 1204,5."),
         ("1.024.001", "", "Type 1024001."),
         ("1,500 s", "ms", "Type 1500 s, or 1.5 s for a decimal."),
