@@ -70,9 +70,10 @@ def test_invalid_threshold_does_not_suspend_retention(tmp_path: Path, entry: str
     [
         "[alerts.thresholds.a:1]\nterm = { above = 5 }\nkeep_days = 365\n",
         "[alerts.thresholds.orders]\nterm = { above = 5\n[recording]\nkeep_days = 365\n",
+        "[alerts.thresholds.orders]\nterm = { above = 5 }\nkeep-day = 365\n",
         '[recording]\nkeep_days = "365"\n[alerts.thresholds.orders]\n' + "".join(f"g{n} = 5\n" for n in range(60)),
     ],
-    ids=["skipped table", "open brace", "many errors"],
+    ids=["skipped table", "open brace", "misspelled", "many errors"],
 )
 def test_invalid_threshold_cannot_hide_a_limit(tmp_path: Path, text: str) -> None:
     assert limits_after(60, Follower(tmp_path, text)) in (None, (365, 2))

@@ -243,11 +243,12 @@ def test_mistyped_threshold_keeps_its_alert_after_a_launch(resumes):
 
 
 @pytest.mark.slow
-def test_breach_of_a_mistyped_threshold_can_recover():
+@pytest.mark.parametrize("others", [{}, {QUEUE: Threshold(above=1000)}], ids=["alone", "second table"])
+def test_breach_of_a_mistyped_threshold_can_recover(others):
     cluster = breached()
     log = cluster.notifier.shared_log
 
-    cluster.settings = settings_with({})
+    cluster.settings = settings_with(others)
     cluster.replace_alerting(lambda: False)
     cluster.notifier.merge(log)
     cluster.replace_monitor(resumes=True)
