@@ -516,7 +516,7 @@ class MemberReport(Struct, frozen=True, gc=False):
         cluster_id: The cluster ID, or "" if unknown.
         status: The latest status.
         statuses: The last `KEPT_STATUSES` statuses of the current process, oldest first, including `status`.
-        commit_moved_ns: The time of the last status with a new commit index, or 0.
+        jumped_ns: The last time at which the commit index moved after standing still, or 0.
         role: The latest role from a status or pushed change, with the observation that first reported it.
         other_role: The raw state reported by the server if `role` is unknown, otherwise "".
         term: The latest term, with the observation that first reported it. None after a role change that did not
@@ -549,7 +549,7 @@ class MemberReport(Struct, frozen=True, gc=False):
     cluster_id: str = ""
     status: Sourced[MemberStatus] | None = None
     statuses: tuple[MemberStatus, ...] = ()
-    commit_moved_ns: EpochNs = 0
+    jumped_ns: EpochNs = 0
     role: Sourced[Role] | None = None
     other_role: str = ""
     term: Sourced[int] | None = None
@@ -626,12 +626,13 @@ def with_status(report: MemberReport, status: MemberStatus, observation: Observa
     """
     role = report.role if report.has_role(status.role) else Sourced(status.role, observation)
     is_same_term = status.term is None or status.term == report.latest_term
-    is_same_commit = report.status is not None and report.status.value.commit_index == status.commit_index
+    indices = [earlier.commit_index for earlier in report.statuses[-2:]]
+    is_jump = len(indices) == 2 and indices[0] == indices[1] != status.commit_index
     return replace(
         report,
         status=Sourced(status, observation),
         statuses=(*report.statuses[1 - KEPT_STATUSES :], status),
-        commit_moved_ns=report.commit_moved_ns if is_same_commit else status.at_ns,
+        jumped_ns=status.at_ns if is_jump else report.jumped_ns,
         role=role,
         term=report.term if is_same_term or status.term is None else Sourced(status.term, observation),
         stopped=None,

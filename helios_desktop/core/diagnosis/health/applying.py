@@ -46,7 +46,7 @@ def track_applied(history: WriteHistory, observer: ObserverState) -> WriteHistor
             trusted=applied.trusted,
             resumed_ns=status.at_ns if applied.is_hung else applied.resumed_ns,
             steady_ns=status.at_ns if keeps_moving else applied.steady_ns,
-            offset=_constant_offset(statuses),
+            offset=_constant_offset(statuses, applied.offset),
         )
 
     if observer.node not in applied.trusted and keeps_moving:
@@ -64,10 +64,14 @@ def _keeps_moving(statuses: Sequence[MemberStatus], max_gap_ns: int) -> bool:
     )
 
 
-def _constant_offset(statuses: Sequence[MemberStatus]) -> int:
-    """Return the number of unapplied entries if it has stayed the same while the applied index rose, or else 0."""
-    counts = {status.unapplied for status in statuses[-_MIN_MOVES:]}
-    return counts.pop() if len(counts) == 1 and len(statuses) > 1 else 0
+def _constant_offset(statuses: Sequence[MemberStatus], earlier_offset: int) -> int:
+    """Return the number of entries that stay unapplied while the applied index rises.
+
+    More than a few are no offset, but a queue that is full.
+    """
+    counts = [status.unapplied for status in statuses[-_MIN_MOVES:]]
+    is_constant = len(counts) > 1 and len(set(counts)) == 1 and counts[-1] <= _MAX_OWN_ENTRIES
+    return counts[-1] if is_constant else min(earlier_offset, counts[-1])
 
 
 def _has_risen(before: MemberStatus, after: MemberStatus) -> bool:

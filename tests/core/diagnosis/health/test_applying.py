@@ -183,7 +183,7 @@ def test_few_unapplied_entries_only_warn_unless_commits_were_steady(idle_statuse
     assert "not_applying" in {finding.cause for finding in health.findings}
 
 
-@pytest.mark.parametrize("offset", [1, 2, 20])
+@pytest.mark.parametrize("offset", [1, 2, 4])
 def test_constant_offset_is_no_backlog(offset):
     def subtract(data):
         data["last_applied"] -= offset
@@ -197,6 +197,31 @@ def test_constant_offset_is_no_backlog(offset):
     hang(cluster)
     cluster.write(1)
     assert cluster.run(15)[-1].writes is Writes.STOPPED
+
+
+def test_hang_behind_a_full_queue_is_an_outage():
+    cluster = FakeSpecCluster(writes=200, spell=lambda data: data.update(last_applied=data["commit_index"] - 128))
+
+    assert cluster.write(0, 0, 0, 0)[-1].writes is Writes.STOPPED
+
+
+def test_offset_survives_a_write_in_flight():
+    cluster = FakeSpecCluster(spell=lambda data: data.update(last_applied=data["last_applied"] - 2))
+    cluster.own = {node: {"last_applied": cluster.commit + 49} for node in THREE}
+    cluster.write(50)
+    cluster.own = {node: {} for node in THREE}
+
+    assert not is_critical(cluster.write(50, 0, 0, 0, 0))
+
+
+def test_member_that_lags_without_jumps_is_partitioned_at_once():
+    cluster = FakeSpecCluster(writes=2_000)
+    for _status in range(20):
+        cluster.own["node3"] = dict.fromkeys(("commit_index", "last_applied"), cluster.commit + 1_500 - _status * 500)
+        cluster.run(5)
+    assert [finding.cause for finding in cluster.state.health.findings] == ["lagging"]
+
+    assert cluster.run(15)[-1].members["node3"].is_lost
 
 
 def test_member_that_catches_up_in_jumps_is_partitioned_only_once_they_stop():
