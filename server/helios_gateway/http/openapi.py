@@ -143,12 +143,15 @@ class FaultErrorResponse(Struct, frozen=True):
 class NamedCluster(Struct, frozen=True):
     """A served cluster. `path` is its URL prefix for the paths in this document.
 
-    `health` is "unknown" if the gateway has no current data, or does not assess the cluster's health.
+    `health` is "unknown" if the gateway has no current data, or does not assess the cluster's health. If
+    `is_partial`, it is unknown only because some nodes are not monitored. `alerts` names each kind of open alert.
     """
 
     name: str
     path: str
     health: Literal["healthy", "degraded", "critical", "unknown"]
+    alerts: list[str]
+    is_partial: bool
 
 
 class ClusterNames(Struct, frozen=True):

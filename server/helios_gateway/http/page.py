@@ -51,7 +51,13 @@ def add_cluster_list(
         access.authorize(request, access.can_monitor)
         http_protocol.require_method(request, "GET")
         entries = [
-            {"name": name or "Demo", "path": paths[name], "health": cluster.extensions.health()}
+            {
+                "name": name or "Demo",
+                "path": paths[name],
+                "health": cluster.extensions.health(),
+                "alerts": cluster.extensions.alerts(),
+                "is_partial": cluster.extensions.is_partial(),
+            }
             for name, cluster in clusters.items()
         ]
         return http_protocol.json({"clusters": entries})

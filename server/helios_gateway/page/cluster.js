@@ -8,6 +8,7 @@ const PATHS = {
   candidate: "M8 2l6.5 11.5h-13z",
   lost: "M3 4.4L4.4 3 8 6.6 11.6 3 13 4.4 9.4 8l3.6 3.6-1.4 1.4L8 9.4 4.4 13 3 11.6 6.6 8z",
 };
+const END_UNKNOWN = "end unknown";
 const LOST = ["unreachable", "partitioned"];
 // A past incident's history starts collapsed if it is longer than this.
 const FEW_EVENTS = 6;
@@ -22,7 +23,7 @@ let overview = null;
 export function clear() {
   overview = null;
   $("cluster").className = "";
-  const texts = ["environment", "headline", "since", "detail", "breaches", "problems"];
+  const texts = ["environment", "headline", "since", "detail", "alerts", "breaches", "warning", "problems"];
   for (const id of [...texts, "members", "incidents"]) $(id).replaceChildren();
   $("no-incidents").hidden = true;
   $("connection").textContent = "Connecting…";
@@ -43,11 +44,15 @@ export function showLost(dataAt) {
       + "Check that it is running and reachable.",
     age: "",
     members: (overview?.members ?? []).map(({ id }) => ({ id, role: "unknown", term: null })),
-    incidents: overview?.incidents ?? [],
+    incidents: (overview?.incidents ?? []).map((one) => (one.is_open ? { ...one, lasted: END_UNKNOWN } : one)),
     advice: overview?.advice ?? [],
-    histories: overview?.histories ?? [],
+    histories: (overview?.histories ?? []).map((history) => history && withoutOngoing(history)),
   });
   $("no-incidents").hidden = true;
+}
+
+function withoutOngoing({ events, omitted }) {
+  return { events: events.map((event) => (event.is_open ? { ...event, lasted: END_UNKNOWN } : event)), omitted };
 }
 
 function symbol(name) {
@@ -117,12 +122,13 @@ function incident({ id, since, is_open: isOpen, heading, lasted }, steps = [], h
 
 function show(data) {
   overview = data;
-  const { environment, health, headline, detail, breaches = "", problems = "", age } = overview;
+  const { environment, health, headline, detail, breaches = "", warning = "", problems = "", age } = overview;
   const { members, incidents, advice, histories } = overview;
   $("cluster").className = health;
 
   const since = age && health === "healthy" ? `for ${age}` : age;
-  const texts = { environment, headline, since, detail, breaches, problems };
+  const alerts = overview.alerts?.length ? `Open alerts: ${overview.alerts.join(", ")}.` : "";
+  const texts = { environment, headline, since, detail, alerts, breaches, warning, problems };
   for (const [id, text] of Object.entries(texts)) setText($(id), text);
   update($("members"), members.map(member));
   update($("incidents"), incidents.map((one, at) => incident(one, advice[at], histories[at])));

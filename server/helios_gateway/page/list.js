@@ -4,12 +4,19 @@ import { $, element, keyed, setText, update } from "./dom.js";
 import { get } from "./session.js";
 
 // In the same order as in the desktop app.
-const LABELS = { critical: "Critical", degraded: "Degraded", unknown: "Unknown", healthy: "Healthy" };
+const LABELS = {
+  critical: "Critical",
+  degraded: "Degraded",
+  alerting: "Alerting",
+  unknown: "Unknown",
+  partial: "Partly monitored",
+  healthy: "Healthy",
+};
 const WORST_FIRST = Object.keys(LABELS);
 const POLL_MS = 3000;
 const STALE_MS = 10_000;
 
-// The `name`, `path` and `health` of each cluster, worst first.
+// The `name`, `path`, `alerts` and `level` of each cluster, worst first.
 export let clusters = [];
 let isLive = false;
 // When the current levels were requested. `Date` keeps advancing while the system is suspended.
@@ -70,27 +77,39 @@ function showUnknown() {
 
 function accept(entries, isCurrent) {
   isLive = isCurrent;
-  clusters = entries.map((entry) => (isLive ? entry : { ...entry, health: "unknown" }));
+  clusters = entries.map((entry) => (isLive ? entry : { ...entry, health: "unknown", alerts: [], is_partial: false }));
+  for (const cluster of clusters) cluster.level = levelOf(cluster);
   clusters.sort((a, b) => rank(a) - rank(b) || a.name.localeCompare(b.name, [], { numeric: true }));
   if (clusters.length > 1) draw();
   polling.onChange();
 }
 
-function rank({ health }) {
-  return WORST_FIRST.indexOf(health);
+// Return a key of `LABELS`: the health, unless that would hide an open alert, or that the monitored nodes are fine.
+export function levelOf({ health, alerts = [], is_partial: isPartial }) {
+  if (health === "critical" || health === "degraded") return health;
+  if (alerts.length) return "alerting";
+  return isPartial ? "partial" : health;
+}
+
+function rank({ level }) {
+  return WORST_FIRST.indexOf(level);
+}
+
+function words(level) {
+  return LABELS[level].toLowerCase();
 }
 
 // Describe the worst of some clusters, such as "orders is critical" or "3 clusters are degraded".
 export function describeWorst(some) {
-  const { name, health } = some[0];
-  const count = some.filter((cluster) => cluster.health === health).length;
-  if (count === 1) return `${name} is ${health}`;
-  return `${count === clusters.length ? "All" : count} clusters are ${health}`;
+  const { name, level } = some[0];
+  const count = some.filter((cluster) => cluster.level === level).length;
+  if (count === 1) return `${name} is ${words(level)}`;
+  return `${count === clusters.length ? "All" : count} clusters are ${words(level)}`;
 }
 
-// Return the clusters, worst first, whose health is worse than `health`.
-export function worseThan(health) {
-  return clusters.filter((cluster) => rank(cluster) < rank({ health }));
+// Return the clusters, worst first, whose level is worse than `level`. Being partly monitored is no news.
+export function worseThan(level) {
+  return clusters.filter((cluster) => cluster.level !== "partial" && rank(cluster) < rank({ level }));
 }
 
 export function focusRow(name) {
@@ -98,11 +117,11 @@ export function focusRow(name) {
 }
 
 function draw() {
-  const counts = WORST_FIRST.map((level) => [clusters.filter(({ health }) => health === level).length, level]);
+  const counts = WORST_FIRST.map((level) => [clusters.filter((one) => one.level === level).length, words(level)]);
   // The no-break space keeps each number with its word.
   setText($("summary"), counts.filter(([count]) => count).map((pair) => pair.join("\xa0")).join(", "));
   setText($("list-detail"), isLive ? "" : "No data from the server. Check that it is running and reachable.");
-  $("list").className = clusters[0].health;
+  $("list").className = clusters[0].level;
 
   drawRows();
 }
@@ -122,10 +141,11 @@ function drawRows() {
   }
 }
 
-function row({ name, health }) {
+function row({ name, level, alerts }) {
   const link = Object.assign(element("a", ""), { href: linkTo(name) });
-  link.append(element("strong", name), " ", element("span", LABELS[health]));
-  const item = keyed(name, element("li", "", health));
+  link.append(element("strong", name), " ", element("span", LABELS[level]));
+  if (alerts.length) link.append(" ", element("small", alerts.join(", ")));
+  const item = keyed(name, element("li", "", level));
   item.append(link);
   return item;
 }

@@ -140,7 +140,13 @@ def _recorder(scene: Scene) -> ObservedCluster:
 
 def _page(scene: Scene) -> str:
     page = _recorder(scene).overview()
-    return "\n".join(page[key] for key in ("headline", "detail", "breaches", "problems"))
+    return "\n".join(page[key] for key in ("headline", "detail", "breaches", "warning", "problems"))
+
+
+def _list(scene: Scene) -> str:
+    """Return the kinds whose titles the cluster's entry in a recorder's list has."""
+    titles = _recorder(scene).extensions.alerts()
+    return " ".join(f"listed {kind}" for kind, rules in KINDS.items() if rules.title in titles)
 
 
 def _prometheus(scene: Scene) -> str:
@@ -162,16 +168,17 @@ _NOTIFICATIONS = {
     "webhook": lambda scene: scene.shown_on_channel(AlertChannel.WEBHOOK),
     "command": lambda scene: scene.shown_on_channel(AlertChannel.COMMAND),
 }
-_VIEWS = {"header and All clusters": _headline, "text view": _text_view, "page": _page, "Prometheus": _prometheus}
+_VIEWS = {
+    "header and All clusters": _headline,
+    "text view": _text_view,
+    "page": _page,
+    "list": _list,
+    "Prometheus": _prometheus,
+}
 
-_PAST_EVENT = "It shows the present state and the incidents. A single event is in the timeline."
 _REASONS = {
     ("not_recording", "header and All clusters"): "The banner below the header says so, with the next step.",
     ("not_recording", "export"): "Nothing can be written then. Lost messages become a gap once there is space.",
-    ("latency_spike", "text view"): _PAST_EVENT,
-    ("latency_spike", "page"): _PAST_EVENT,
-    ("server_error", "text view"): _PAST_EVENT,
-    ("server_error", "page"): _PAST_EVENT,
 }
 
 
@@ -186,7 +193,8 @@ def scene(tmp_path: Path) -> Iterator[Scene]:
 async def outlets_that_show(kind: str, scene: Scene) -> dict[str, bool]:
     texts = {name: text_of(scene) for name, text_of in (_NOTIFICATIONS | _VIEWS).items()}
     texts["export"] = await _export(scene)
-    return {name: bool(re.search(_CAUSES[kind].pattern, plain_numbers(text))) for name, text in texts.items()}
+    pattern = f"{_CAUSES[kind].pattern}|listed {kind}"
+    return {name: bool(re.search(pattern, plain_numbers(text))) for name, text in texts.items()}
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -198,6 +206,30 @@ async def test_kind_reaches_every_outlet(scene: Scene, kind: str) -> None:
     assert kind in {alert.kind for alert in scene.alerting.all}
     outlets = await outlets_that_show(kind, scene)
     assert outlets == {name: (kind, name) not in _REASONS for name in outlets}
+
+
+@pytest.mark.parametrize("kind", KINDS)
+async def test_kind_leaves_the_present_views_when_it_ends(scene: Scene, kind: str, monkeypatch) -> None:
+    monkeypatch.setattr("helios_desktop.core.alerts.detection.bursts.QUIET_NS", 20 * 10**9)
+    _CAUSES[kind].cause(scene)
+    assert _list(scene)
+
+    scene.recording = RecordingStatus(is_recording=True)
+    if kind == "observer_lost":
+        scene.live(*THREE)
+    for _second in range(100):
+        scene.commit += 10
+        scene.beat(scene.state.leaderships[-1].leader, scene.state.term, commit=scene.commit)
+        scene.send(scene.state.leaderships[-1].leader, queue=5, latency=2)
+        scene.send("node1", queue=5)
+        scene.wait(1)
+
+    outlets = await outlets_that_show(kind, scene)
+    assert not scene.alerting.open_keys
+    assert (outlets["list"], outlets["Prometheus"]) == (False, False)
+    assert outlets["export"] is ((kind, "export") not in _REASONS)
+    if kind != "leader_change":  # the new leader is still named
+        assert (outlets["header and All clusters"], outlets["page"]) == (False, False)
 
 
 @pytest.mark.parametrize("kind", KINDS)

@@ -3,6 +3,7 @@
 import pytest
 
 from helios_desktop.core.cluster.state import STALE_AFTER_NS
+from helios_desktop.core.diagnosis.warning import warning_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.projection.checkpoint_recovery import restore_foreign
@@ -12,7 +13,6 @@ from helios_desktop.qt.wording.connection_text import (
     connection_summary,
     display_level,
     requires_login,
-    warning_text,
 )
 from helios_protocol.topics import Topic
 from tests.core.cluster.checkpoints import pack_checkpoint

@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 
 from msgspec import Struct
 
+from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.health import Health
 
 WATCHERS: Final = 2
@@ -38,6 +39,8 @@ class Presence(Struct, frozen=True):
         unstored: The clusters with recent history that the recorder has yet to upload.
         is_ready: Whether the recorder's own readiness checks pass.
         health: The health level of each cluster in `watched`.
+        alerts: The kinds of open alerts of those clusters that have any.
+        partial: Those clusters whose health is unknown only because some nodes are not monitored.
     """
 
     configuration: str
@@ -46,6 +49,8 @@ class Presence(Struct, frozen=True):
     unstored: frozenset[str] = frozenset()
     is_ready: bool = False
     health: dict[str, Health] = {}
+    alerts: dict[str, frozenset[AlertKind]] = {}
+    partial: frozenset[str] = frozenset()
 
     def changed_clusters(self, old: Presence) -> set[str]:
         """Return the clusters whose assignment or lease may have changed since `old`."""

@@ -54,3 +54,15 @@ def test_level_of_a_stalled_monitor_is_unknown(coordinator: Coordinator, age_ns:
     coordinator.clusters[KEY]._monitor = Mock(state=state, now_ns=lambda: age_ns)
 
     assert coordinator.clusters[KEY].health() is level
+
+
+def test_alerts_and_coverage_come_from_the_watching_peer(coordinator: Coordinator) -> None:
+    quality = {KEY: WatchQuality(has_data=True, is_warm=True)}
+    news = {"health": {KEY: Health.UNKNOWN}, "alerts": {KEY: frozenset({"threshold"})}, "partial": frozenset({KEY})}
+    coordinator._peers.renew("b", pack(Presence("same", quality, **news)), 0)
+    extensions = coordinator.clusters[KEY].extensions
+    assert (extensions.alerts(), extensions.is_partial()) == (["Threshold crossed"], True)
+
+    coordinator._peers.expire(EXPIRY_S)
+
+    assert (extensions.alerts(), extensions.is_partial()) == ([], False)
