@@ -14,6 +14,7 @@ import click
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.options import Callback, Decorator
 from helios_desktop.cli.output import print_message
+from helios_desktop.core.model.event_filter import TimeWindow
 from helios_desktop.core.recordings.time_parser import (
     DateAndTime,
     Instant,
@@ -29,10 +30,20 @@ from helios_protocol.timestamps import NS
 
 @dataclass(frozen=True)
 class TimeRange:
-    """A time range from `since` (inclusive) to `until` (exclusive). None means unbounded."""
+    """A time range from `since` (inclusive) to `until` (exclusive). None means unbounded.
+
+    `now_ns` is set for a cluster's history, which should go on until now, whereas a recording ends with its data.
+    """
 
     since: Instant | None = None
     until: Instant | None = None
+    now_ns: int | None = None
+
+    def asked(self, resolved: TimeWindow) -> TimeWindow:
+        """Return the range in which unrecorded time is a gap, given the times that the options resolve to."""
+        if resolved.since_ns is not None and resolved.until_ns is None:
+            return TimeWindow(resolved.since_ns, self.now_ns)
+        return TimeWindow(resolved.since_ns, resolved.until_ns)
 
     @property
     def is_open(self) -> bool:

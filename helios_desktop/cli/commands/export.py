@@ -224,7 +224,8 @@ async def export(
 
     def write(part: ExportedPart, target: Destination, progress: Progress) -> ExportResult:
         query = Query(kinds, _filter_of(part, options))
-        request = ExportRequest(file_format, now_ns(), query, options.zone, is_complete=part.is_complete)
+        asked = options.bounds.asked(query.filter)
+        request = ExportRequest(file_format, now_ns(), query, options.zone, is_complete=part.is_complete, asked=asked)
         return write_export(target, EventSource(part.path), request, progress=progress)
 
     with output_file(options.path) as target:

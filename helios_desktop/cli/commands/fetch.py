@@ -99,6 +99,9 @@ async def fetch(config: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
         parts = await _fetch_until_signal(config, since_ns, until_ns, Path(folder), path, err)
         manifest = await run_job(partial(join_downloads, parts, path, at_ns), "saving", err=err)
     print_saved(path, manifest, err)
+    if manifest.first_ns is not None and manifest.last_ns is not None:
+        since, until = (log_time_text(time_ns, options.zone) for time_ns in (manifest.first_ns, manifest.last_ns))
+        print_message(err, f"it covers {since} to {until}")
     return ExitCode.SUCCESS
 
 

@@ -42,7 +42,7 @@ async def report(source: Path | LiveCluster, options: ExportOptions, *, err: Tex
     def write(part: ExportedPart, target: Destination, progress: Progress) -> None:
         times = resolve_range(part.path, part.bounds, options.zone)
         chosen = EventFilter(types=options.types, since_ns=times.since_ns, until_ns=times.until_ns)
-        write_report(target, part.path, chosen, zone=options.zone, progress=progress)
+        write_report(target, part.path, chosen, zone=options.zone, progress=progress, asked=options.bounds.asked(times))
 
     with output_file(options.path) as target:
         async with recorded_part(source, options, err) as part:

@@ -24,6 +24,7 @@ from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.projection.history.roles import role_intervals
 from helios_desktop.core.text.formatting import UNKNOWN, age_text, count_text, total_length_text
 from helios_desktop.core.text.sentences import members_text, names_text, plural
+from helios_desktop.core.timeline.range_summary import last_write_ns
 from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
@@ -243,8 +244,7 @@ def _leader_text(summary: ReportedRuns) -> str:
 
 
 def _writes_text(summary: ReportedRuns) -> str:
-    advances = (advance for run in summary.runs for advance in run.end.writes.advances)
-    last_ns = max((advance.at_ns for advance in advances if advance.at_ns > summary.runs[0].since_ns), default=None)
+    last_ns = last_write_ns((run.end for run in summary.runs), summary.runs[0].since_ns)
     if last_ns is None:
         return "No writes were seen, so write status is unknown."
 

@@ -25,7 +25,7 @@ from helios_desktop.core.text.formatting import (
 from helios_desktop.core.text.sentences import members_text
 from helios_desktop.core.timeline.fault_rows import rank_of
 from helios_desktop.core.timeline.historical_health import duration_phrase
-from helios_desktop.core.timeline.range_summary import RangeSummary, RankedIncident
+from helios_desktop.core.timeline.range_summary import RangeSummary, RankedIncident, last_write_ns
 from helios_desktop.core.timeline.row import Row
 from helios_protocol.sorting import sorted_names
 
@@ -80,6 +80,10 @@ class ImpactBuilder:
             yield from self._impact_without_outage(subject)
 
         yield from self._stalls()
+        states = self._summary.states
+        is_calm = not self._summary.incidents and any(state.leaderships for state in states)
+        if is_calm and last_write_ns(states, self._summary.span[0]) is None:
+            yield "No writes were seen, so write status is unknown."
         keys = {row.key for row in rows}
         if other_outages := [row.outage for row in self._rows if row.outage and row.key not in keys]:
             yield f"Apart from that, {_totals(other_outages)}."

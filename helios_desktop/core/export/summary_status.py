@@ -92,6 +92,8 @@ class StatusBuilder:
                 yield health.writes_text
         elif self._end.members:
             yield as_sentence(_leader_text(health), health.leader or "")
+        if health.writes is Writes.IDLE:  # a stuck cluster can look the same
+            yield health.writes_text
 
     def _healthy_since(self, recovery_ns: EpochNs) -> Iterator[str]:
         # If a fault ended during a gap, the first evidence of health is the next status, which a launch precedes.
@@ -133,8 +135,10 @@ class StatusBuilder:
         faults = [row.fault for row in rows if row.fault]
         yield from (f"{text}." for text in fault_phrases(faults))
 
-        if any(row.outage for row in rows):
+        if any(row.outage and row.end_ns is None for row in rows):
             yield "No recovery of writes was observed."
+        elif any(row.outage for row in rows):
+            yield "Writes had not resumed yet."
         elif self._end.health.leader not in (None, *nodes_of(faults)):
             yield f"{self._end.health.leader} was leader."
 

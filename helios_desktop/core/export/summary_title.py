@@ -1,6 +1,7 @@
 """The headline of an export's summary, and the phrases that it shares with the summary's fields."""
 
 from collections.abc import Sequence
+from dataclasses import replace as replace_fields
 from typing import Final
 
 from msgspec.structs import replace
@@ -45,6 +46,14 @@ def summary_title(summary: RangeSummary, about: tuple[str, int] | None = None) -
 
     title = _cluster_title(summary, subject, about)
     return f"{title}; {breach_count_text(breach_count)}" if breach_count else title
+
+
+def besides_incidents(summary: RangeSummary) -> str:
+    """Return the title that a range would have without its incidents, with all its caveats, or "" for a calm one."""
+    rest = replace_fields(summary, incidents=())
+    title = summary_title(rest) if rest.subject() else ""
+    errors = count_text(rest.error_count, "error") if rest.error_count else ""
+    return "; ".join(filter(None, dict.fromkeys((title, gap_caveat(rest), off_topics_text(rest), errors))))
 
 
 def with_duration(row: Row) -> str:
@@ -94,6 +103,13 @@ def off_topics_text(summary: RangeSummary) -> str:
     return f"The {names_text(names)} {'subscription was' if len(names) == 1 else 'subscriptions were'} turned off"
 
 
+def is_titled_by_effect(ranked: RankedIncident) -> bool:
+    """Return whether an incident's title names its outage or its damage to data, instead of its faults."""
+    lead = ranked.episode.lead
+    is_about_data = isinstance(lead, Fault) and bool(lead.data_risk) and lead.cause in _DATA_TITLES
+    return is_about_data or ranked.episode.outage is not None
+
+
 def _worst_effect(main: RankedIncident, incidents: Sequence[RankedIncident], end: ClusterState) -> str:
     lead = main.episode.lead
     if (worst := main.episode.outage) is not None:
@@ -101,7 +117,7 @@ def _worst_effect(main: RankedIncident, incidents: Sequence[RankedIncident], end
         unlisted_count = sum(ranked.incident.unlisted_outages for ranked in incidents)
         among = "" if main.opened else worst.among(outages, unlisted_count)
         return effect_text(worst) + worst.for_text + among
-    if isinstance(lead, Fault) and lead.data_risk and lead.cause in _DATA_TITLES:
+    if isinstance(lead, Fault) and is_titled_by_effect(main):
         return "Data may have been lost" if lead.is_probable else _DATA_TITLES[lead.cause]
 
     description = describe_ranked(main, end, None)

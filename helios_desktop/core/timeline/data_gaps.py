@@ -4,16 +4,19 @@ from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event_filter import TimeWindow
 from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.text.formatting import length_text
 from helios_desktop.core.timeline.historical_health import NO_DATA_TYPES
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.core.timeline.row_periods import PeriodIndex
-from helios_protocol.timestamps import EpochNs, format_timestamp
+from helios_protocol.timestamps import NS, EpochNs, format_timestamp
 from helios_protocol.topics import Topic
 
 _DOWNTIME_CAUSES: Final = frozenset({"stopped", "frozen", "silent"})
 """Faults during which a node produces no events, so that being disconnected from it loses no data."""
+_MARGIN_NS: Final = 60 * NS
+"""Unrecorded time at either end of a range that is no gap. Users type whole minutes, and a journal lags a little."""
 
 
 class DataGap(NamedTuple):
@@ -82,6 +85,15 @@ def find_gaps(
         for gap in (*total_gaps, *_partial_gaps(periods, states, total_gaps))
         if gap.since_ns < until_ns and since_ns < gap.until_ns
     )
+
+
+def gaps_around(span: RangeNs, asked: TimeWindow) -> list[DataGap]:
+    """Return the parts of the range `asked` that lie before and after `span`, its recorded part."""
+    gaps = [
+        DataGap(asked.since_ns or span[0], span[0], "before the history begins"),
+        DataGap(span[1], asked.until_ns or span[1], "after the history ends"),
+    ]
+    return [gap for gap in gaps if gap.until_ns - gap.since_ns > _MARGIN_NS]
 
 
 def _total_gaps(periods: Sequence[Row], silences: Sequence[Row]) -> list[DataGap]:

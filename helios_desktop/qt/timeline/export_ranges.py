@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from helios_desktop.core.model.event_filter import TimeWindow
+from helios_desktop.core.model.event_filter import ALL_TIME, TimeWindow
 from helios_desktop.core.text.formatting import clock_style, row_time_text, zone_of
 from helios_desktop.core.timeline.historical_health import is_fault_or_outage
 from helios_desktop.core.timeline.incident_description import describe_incident
@@ -24,12 +24,14 @@ class ExportRange:
         window: The start and end.
         about: The incident or spike that the range surrounds, as in `RangeSummary.subject`.
         selection: The query for the selected rows, if the range consists of them.
+        asked: The times that the user has typed, if the range consists of them; see `ExportRequest`.
     """
 
     label: str
     window: TimeWindow
     about: tuple[str, int] | None = None
     selection: Query | None = None
+    asked: TimeWindow = ALL_TIME
 
     def times_text(self, view: ViewContext) -> str:
         """Return the start and end, such as `02:10:00 to 03:10:00`, or "" if the range has neither."""
@@ -47,7 +49,11 @@ class ExportRange:
 
 
 def export_ranges(
-    view: ViewContext, query: Query, visible: TimeWindow, selected_rows: Sequence[Row] = ()
+    view: ViewContext,
+    query: Query,
+    visible: TimeWindow,
+    selected_rows: Sequence[Row] = (),
+    typed: TimeWindow = ALL_TIME,
 ) -> tuple[list[ExportRange], ExportRange]:
     """Return the ranges to offer, and the default.
 
@@ -58,6 +64,7 @@ def export_ranges(
         query: The timeline's query, including a dragged or typed range.
         visible: The graphs' time range.
         selected_rows: The timeline's selection, which is offered if it has several rows.
+        typed: The times of `since:` and `until:` in the search field.
     """
     ranges = [ExportRange("All time", TimeWindow()), ExportRange("Visible range", visible)]
 
@@ -68,7 +75,7 @@ def export_ranges(
         listed = TimeWindow(since_ns, view.nav_state.paused_ns + 1)
     default = next((option for option in ranges if option.window == listed), None)
     if default is None:
-        default = ExportRange("Timeline range", listed)
+        default = ExportRange("Timeline range", listed, asked=TimeWindow(typed.since_ns, typed.until_ns))
         ranges.append(default)
 
     row = view.nav_state.row

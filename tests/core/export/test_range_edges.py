@@ -136,7 +136,7 @@ def test_report_has_notes_gaps_and_messages_of_both_runs(healthy_runs: Path) -> 
     assert [note.text for note in page.all("b", class_="note")] == ["ends at start", "at start", "crosses end"]
     assert page.one("footer").text == "Source: 3 gateways, 9 messages, 1 gap"
     assert summary_paragraphs(page)["Title"] == "No data for 44 s"
-    assert summary_paragraphs(page)["Impact"] == "No outage was recorded."
+    assert summary_paragraphs(page)["Impact"].startswith("No outage was recorded.")
 
     gaps, quality = section(page, "Data quality").all("tbody")
     assert gaps.text == "everything the cluster was not being monitored 08:00:06 44 s"

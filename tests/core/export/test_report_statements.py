@@ -57,7 +57,7 @@ def test_healthy_since_the_recovery_despite_a_later_gap(tmp_path: Path, absence:
     runs = [first_run, driver.observations[len(first_run) :]] if absence == "restart" else [driver.observations]
 
     assert status_of(record(tmp_path / "run.helios", *runs)) == (
-        f"Healthy since 08:00:21, as far as observed; node1 is leader. No data for {gap} and 08:01:50."
+        f"Healthy since 08:00:21, as far as observed; node1 is leader. No data for {gap} and 08:01:50. No writes for 30 s."
     )
 
 
@@ -70,7 +70,10 @@ def test_gap_before_the_recovery_is_no_caveat(tmp_path: Path) -> None:
     play(driver, 15, but=("node3",))
     play(driver, 30)
 
-    assert status_of(record(tmp_path / "run.helios", driver.observations)) == "Healthy since 08:01:41; node1 is leader."
+    assert (
+        status_of(record(tmp_path / "run.helios", driver.observations))
+        == "Healthy since 08:01:41; node1 is leader. No writes for 1 min 5 s."
+    )
 
 
 @pytest.mark.parametrize(("silent_s", "first_status"), [(0, "08:10:05"), (4, "08:10:09"), (60, "08:11:05")])
@@ -88,7 +91,10 @@ def test_healthy_since_the_first_status_after_a_launch(tmp_path: Path, silent_s:
     runs = record(tmp_path / "runs.helios", first_run, driver.observations[len(first_run) :])
     reanalyze(runs, tmp_path / "continued.helios", driver.now_ns, lambda _done: None)  # as a launch continues a run
 
-    assert status_of(tmp_path / "continued.helios") == f"Healthy since {first_status}; node1 is leader."
+    assert (
+        status_of(tmp_path / "continued.helios")
+        == f"Healthy since {first_status}; node1 is leader. No writes for 31 s."
+    )
 
 
 def test_recovery_during_a_gap_is_not_dated(tmp_path: Path) -> None:
@@ -101,7 +107,7 @@ def test_recovery_during_a_gap_is_not_dated(tmp_path: Path) -> None:
 
     assert (
         status_of(record(tmp_path / "run.helios", driver.observations))
-        == "Healthy; node1 is leader. The end of an incident was not recorded."
+        == "Healthy; node1 is leader. No writes for 30 s. The end of an incident was not recorded."
     )
 
 

@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.checkpoint import store
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.appender import add_note, remove_note
 from helios_desktop.core.journal.database import open_journal
-from helios_desktop.core.journal.gaps import BETWEEN_RUNS, DELETED, RecordingGap
+from helios_desktop.core.journal.gaps import BETWEEN_RUNS, DELETED, MISSING, RecordingGap
 from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.journal.reader import JournalReader
@@ -151,7 +151,7 @@ def test_deleted_start_of_a_run_is_one_gap(journal: JournalWithLimits, is_stored
         with closing(sqlite3.connect(journal.path)) as connection, connection:
             connection.execute("DELETE FROM gap")
 
-    assert gaps_of(journal.path) == [(DELETED, 10, 3_620)]
+    assert gaps_of(journal.path) == [(DELETED if is_stored else MISSING, 10, 3_620)]
 
 
 def test_time_lost_before_quitting_is_not_called_unmonitored(journal: JournalWithLimits) -> None:
