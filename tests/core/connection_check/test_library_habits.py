@@ -77,8 +77,9 @@ async def first_complaint(socket, login=grant, credentials=LOGIN):
         (responding(401), Cause.BAD_CREDENTIALS),
         (sending(close_code=1008), Cause.BAD_CREDENTIALS),
         (forbid, Cause.NOT_ADMIN),
+        (responding(403, "Forbidden"), Cause.INTERCEPTED),
     ],
-    ids=["401", "1008", "403"],
+    ids=["401", "1008", "403", "403 as HTML"],
 )
 async def test_refused_token_is_called_that_and_retried(socket, cause, credentials):
     result = await first_complaint(socket, credentials=credentials)

@@ -57,7 +57,8 @@ def test_healthy_since_the_recovery_despite_a_later_gap(tmp_path: Path, absence:
     runs = [first_run, driver.observations[len(first_run) :]] if absence == "restart" else [driver.observations]
 
     assert status_of(record(tmp_path / "run.helios", *runs)) == (
-        f"Healthy since 08:00:21, as far as observed; node1 is leader. No data for {gap} and 08:01:50. No writes for 30 s."
+        "Healthy since 08:00:21, as far as observed; node1 is leader. "
+        f"No data for {gap} and 08:01:50. No writes for 30 s."
     )
 
 

@@ -61,8 +61,7 @@ def _is_stranger(state: ClusterState, gateway: ObserverState) -> bool:
     if state.is_removed(gateway):
         # A node that only lists itself under its ID seems to be removed as soon as another one leads.
         own_members = [member.id for member in report.members.value] if report.members else []
-        has_other_names = is_in_term and state.health.leader not in (None, *own_members)
-        return has_other_names or len({recent.commit_index for recent in report.statuses[-3:]}) == 3
+        return is_in_term and len(own_members) > 1 and state.health.leader not in (None, *own_members)
     if is_waiting_to_join(state, gateway):  # this is also true of a follower that never names its leader
         return is_in_term and bool(status.commit_index)
     return all(recent.has_leader is not False for recent in report.statuses[-2:])  # a new node is listed soon

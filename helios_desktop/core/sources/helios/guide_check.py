@@ -8,6 +8,7 @@ from helios_desktop.core.sources.check_results import WATCH_S, Outcome, StepConc
 from helios_desktop.core.sources.helios.codec import decode
 from helios_desktop.core.sources.helios.guide_probes import ProbeResults, probe
 from helios_desktop.core.sources.helios.guide_rules import PUSHED_TYPES, Finding, findings_in, foreign_leader_finding
+from helios_desktop.core.sources.helios.live_socket import FrameHabits
 from helios_desktop.core.sources.helios.session import HeliosSession
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import detail_of
@@ -32,7 +33,7 @@ class HeliosGuideCheck:
         self._findings: dict[tuple[str, ...], tuple[Finding, bool]] = {}  # with whether the message is dropped
         self._is_go = False
         self._probed = ProbeResults()
-        self._frame_findings: list[str] = []
+        self._habits = FrameHabits()
         self._last_error = ""
         self._leader_findings: list[str] = []  # one for each status that is judged, or ""
 
@@ -64,13 +65,9 @@ class HeliosGuideCheck:
 
     def end_watch(self, session: SourceSession, now_ns: EpochNs) -> None:
         """Note unusual frames, and stop timing the statuses, which the probes may disturb."""
-        socket = session.socket if isinstance(session, HeliosSession) else None
-        if socket is not None:
-            self._end_wait(now_ns)
-            if socket.has_binary_frames:
-                self._frame_findings.append(f"A frame is binary; expected text. {_ONLY_THE_APP}")
-            if socket.has_batches:
-                self._frame_findings.append(f"A frame has several messages; expected one. {_ONLY_THE_APP}")
+        if isinstance(session, HeliosSession):
+            self._habits = session.habits
+        self._end_wait(now_ns)
         self._is_timing = False
 
     def _end_wait(self, now_ns: EpochNs) -> None:
@@ -119,7 +116,11 @@ class HeliosGuideCheck:
 
     def _stream_findings(self) -> list[str]:
         """Return the findings that no single message shows."""
-        findings = list(self._frame_findings)
+        findings = []
+        if self._habits.is_binary:
+            findings.append(f"A frame is binary; expected text. {_ONLY_THE_APP}")
+        if self._habits.is_batched:
+            findings.append(f"A frame has several messages; expected one. {_ONLY_THE_APP}")
         if self._leader_findings and all(self._leader_findings):  # during a change of members, one status can be so
             findings.append(self._leader_findings[-1])
         if self._longest_wait_ns >= WATCH_S * NS:

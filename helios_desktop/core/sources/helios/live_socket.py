@@ -38,6 +38,14 @@ All other codes, including 1001 (Going Away), map to `SERVER_CLOSED`.
 
 
 @dataclass(slots=True)
+class FrameHabits:
+    """Whether any of a gateway's frames was binary instead of text, and whether any had several messages."""
+
+    is_binary: bool = False
+    is_batched: bool = False
+
+
+@dataclass(slots=True)
 class LiveSocket:
     """A session's open WebSocket, and its replacement during a token renewal.
 
@@ -47,8 +55,7 @@ class LiveSocket:
         opened_ns: Time at which the socket opened.
         is_relay: Whether the server is a relay, which forwards its own observations of a cluster.
         has_message: Whether a message has been received.
-        has_binary_frames: Whether a frame was binary instead of text.
-        has_batches: Whether a frame had several messages.
+        habits: Receives the unusual kinds of frames.
         last_text: The last message forwarded to the monitor, or "". Provides the position to resume from.
         topic_filter: Drops the messages of topics that are turned off.
         subscription_check: Detects that the gateway keeps sending such messages.
@@ -62,8 +69,7 @@ class LiveSocket:
     opened_ns: EpochNs
     is_relay: bool = False
     has_message: bool = False
-    has_binary_frames: bool = False
-    has_batches: bool = False
+    habits: FrameHabits = field(default_factory=FrameHabits)
     last_text: str = ""
     topic_filter: TopicFilter = field(default_factory=TopicFilter)
     subscription_check: SubscriptionCheck = field(default_factory=SubscriptionCheck)
@@ -113,8 +119,8 @@ class LiveSocket:
             text = frame.data if isinstance(frame.data, str) else frame.data.decode("utf-8", "replace")
             if self.is_relay:
                 return gateway.redactor.data(text)
-            self.has_binary_frames |= isinstance(frame.data, bytes)
-            self.has_batches = self.has_batches or is_batch(text)
+            self.habits.is_binary |= isinstance(frame.data, bytes)
+            self.habits.is_batched = self.habits.is_batched or is_batch(text)
             self.unread[ws] = split_frame(text)
 
     def close_reason(self, last: aiohttp.WSMessage) -> Failure:

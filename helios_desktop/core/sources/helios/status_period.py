@@ -9,8 +9,9 @@ from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_protocol.timestamps import NS, DurationNs, EpochNs
 
 _MAX_PERIOD_NS: Final = 30 * NS
-_MIN_INTERVAL_NS: Final = NS // 2  # closer statuses are a greeting or a backlog
+_MIN_INTERVAL_NS: Final = 4 * NS  # closer statuses are a greeting, a backlog or news of an election
 _JITTER_SHARE: Final = 0.2
+_SPEED_UP_SHARE: Final = 0.7
 
 
 class StatusPeriod(Struct, frozen=True, gc=False):
@@ -34,12 +35,16 @@ class StatusPeriod(Struct, frozen=True, gc=False):
             return self
         interval_ns = at_ns - self.last_ns if self.last_ns else 0
         shorter_ns, longer_ns = sorted((interval_ns, self.interval_ns))
-        period_ns = max(STATUS_PERIOD_NS, round((shorter_ns + longer_ns) / 2 / NS) * NS)
+        timed = replace(self, last_ns=at_ns, interval_ns=interval_ns)
+        if shorter_ns < _MIN_INTERVAL_NS or longer_ns - shorter_ns > _JITTER_SHARE * shorter_ns:
+            return timed
+        if round((shorter_ns + longer_ns) / 2 / NS) * NS <= STATUS_PERIOD_NS:
+            return StatusPeriod(is_settled=True)
 
-        is_regular = shorter_ns >= _MIN_INTERVAL_NS and longer_ns - shorter_ns <= _JITTER_SHARE * shorter_ns
-        if not is_regular or period_ns > _MAX_PERIOD_NS + NS:
-            return replace(self, last_ns=at_ns, interval_ns=interval_ns)
-        return StatusPeriod(period_ns, period_ns == STATUS_PERIOD_NS, at_ns, interval_ns)
+        # Keep the longest interval that jitter has caused, or every late status would be overdue.
+        period_ns = round(longer_ns / NS) * NS
+        is_new = period_ns > self.period_ns or period_ns <= _SPEED_UP_SHARE * self.period_ns
+        return replace(timed, period_ns=period_ns) if is_new and shorter_ns <= _MAX_PERIOD_NS + NS else timed
 
     def interrupted(self) -> StatusPeriod:
         """Return the period after an error or a pause in the subscription, either of which can replace a status."""

@@ -71,7 +71,9 @@ def test_waiting_and_removed_nodes_are_no_mistake():
     cluster.own["node1"] = {"peers": ["node2", "node3"]}
     cluster.own["node4"] = {"commit_index": cluster.commit, "last_applied": cluster.commit}
     cluster.own["node3"] = {"peers": ["node1", "node2"]}
-    assert "ignored" not in cluster.run(60)[-1].text
+    assert not any("ignored" in health.text for health in cluster.run(30))
+    cluster.own["node4"]["peers"] = []
+    assert "ignored" not in cluster.run(30)[-1].text
 
     waiting = {"node_id": "node5", "peers": [], "leader": "", "term": 0, "commit_index": 0, "last_applied": 0}
     cluster.own["node4"] = waiting
