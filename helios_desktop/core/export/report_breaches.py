@@ -42,7 +42,7 @@ def with_breached_graphs(
             all_graphs[place],
             threshold=threshold.limit,
             custom_threshold=threshold,
-            latency_choice=graph.latency_choice,
+            latency=graph.latency,
         )
     return all_graphs
 

@@ -12,7 +12,7 @@ from helios_protocol.timestamps import EpochNs
 
 def is_line_beyond(graph: GraphDefinition, line: GraphLine, value: float) -> bool:
     """Return whether a line's value is beyond the graph's threshold, which applies to only one latency statistic."""
-    statistic = graph.latency_choice.rpartition(":")[2]
+    statistic = graph.latency.variant if graph.latency else ""
     if statistic == "avg":
         # If the gateway sends totals, the mean per interval takes the place of the average.
         return not (line.key.is_bound or line.is_total) and graph.is_beyond(value)

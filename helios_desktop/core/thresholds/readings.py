@@ -7,7 +7,6 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.definitions import (
     COUNTS,
-    LATENCY,
     GraphDefinition,
     GraphLine,
     node_name_of,
@@ -15,6 +14,7 @@ from helios_desktop.core.graphs.definitions import (
 )
 from helios_desktop.core.graphs.rates import counter_rates
 from helios_desktop.core.graphs.samples import FRESH_S, SAME_TIME_S, held_until_s
+from helios_desktop.core.model.graph_id import GraphId
 from helios_desktop.core.projection.history.series import Series, SeriesKey, SeriesLike
 from helios_desktop.core.projection.history.series_store import SeriesStore
 from helios_desktop.core.thresholds.threshold_keys import possible_graph
@@ -24,7 +24,6 @@ _RATE_HISTORY_S: Final = 15.0
 """Time before a counter's new samples that is read as well. It must exceed the window of a rate."""
 _SETTLED_S: Final = 90.0
 """Age from which a gauge counts as confirmed. A server need not repeat one that is stuck."""
-_RARE_RPCS: Final = (f"{LATENCY}:request_vote:", f"{LATENCY}:install_snapshot:")
 
 
 class _Step(NamedTuple):
@@ -71,7 +70,7 @@ class GraphReader:
     @property
     def may_be_idle(self) -> bool:
         """Whether the graph can be without data until something happens: a vote, or a counter's next change."""
-        return self._key.startswith(_RARE_RPCS) or any(line.key.kind == "counter" for line in self._lines)
+        return GraphId.parse(self._key).is_rare_rpc or any(line.key.kind == "counter" for line in self._lines)
 
     def read(self, store: SeriesStore, state: ClusterState, since_ns: EpochNs) -> list[Reading]:
         """Return the last value of each line, and any others that arrived after `since_ns`."""

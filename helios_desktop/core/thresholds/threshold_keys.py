@@ -7,16 +7,14 @@ from typing import Final
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.rules.catalog import GRAPHS
 from helios_desktop.core.graphs.definitions import (
-    LATENCY,
-    METRIC,
     GraphDefinition,
+    cluster_graphs,
     latency_choices,
     latency_graph,
-    metric_graphs,
-    source_graphs,
     standard_graphs,
     threshold_graph,
 )
+from helios_desktop.core.model.graph_id import LATENCY, METRIC, GraphId
 from helios_desktop.core.projection.history.series import METRIC_KINDS, SeriesKey
 
 _STATISTICS: Final = ("avg", "min", "max", "p50", "p90", "p99")
@@ -24,11 +22,9 @@ _STATISTICS: Final = ("avg", "min", "max", "p50", "p90", "p99")
 
 def possible_graph(key: str) -> GraphDefinition | None:
     """Return the graph that a key would refer to if a cluster had data for it, or None if no cluster can have one."""
-    if not key.startswith(METRIC):
-        return threshold_graph(key, [SeriesKey("measured", key, "value")])
-    name = key.split(":", 2)[-1]
-    graphs = (threshold_graph(key, [SeriesKey(kind, name, "value")]) for kind in METRIC_KINDS)
-    return next(filter(None, graphs), None)
+    identity = GraphId.parse(key)
+    metrics = [SeriesKey(kind, identity.name, "value") for kind in METRIC_KINDS if kind == identity.variant]
+    return threshold_graph(key, [SeriesKey("measured", key, "value"), *metrics])
 
 
 def unknown_graph_text(key: str) -> str:
@@ -39,16 +35,16 @@ def unknown_graph_text(key: str) -> str:
     candidates = [
         *(graph.key for graph in standard_graphs() if graph.key != LATENCY),
         *GRAPHS,
-        *(f"{LATENCY}:{rpc}:{statistic}" for rpc in rpcs if rpc not in _STATISTICS for statistic in _STATISTICS),
-        *(f"{METRIC}{kind}:{names[-1]}" for kind in METRIC_KINDS if len(names) > 1),
+        *(str(GraphId(LATENCY, rpc, stat)) for rpc in rpcs if rpc not in _STATISTICS for stat in _STATISTICS),
+        *(str(GraphId(METRIC, names[-1], kind)) for kind in METRIC_KINDS if len(names) > 1),
     ]
-    nearest = _nearest(key, candidates) or f"{METRIC}gauge:{names[-1]}"
+    nearest = _nearest(key, candidates) or GraphId(METRIC, names[-1], "gauge")
     return f"no graph has this key. Did you mean “{nearest}”?"
 
 
 def nearest_key_with_data(key: str, series: Collection[SeriesKey], state: ClusterState) -> str:
     """Return the most similar key of a graph that has any of these series. Return "" if none is, or `key` has some."""
-    graphs = [*source_graphs(series), *metric_graphs(series, state)]
+    graphs = cluster_graphs(series, state)
     for rpc, statistics in latency_choices(series, lambda _key: 0).items():
         graphs += (latency_graph(series, rpc, statistic) for statistic in statistics)
     keys = {graph.threshold_key for graph in graphs if graph.lines(series, state)}
@@ -57,5 +53,5 @@ def nearest_key_with_data(key: str, series: Collection[SeriesKey], state: Cluste
 
 def _nearest(key: str, candidates: Iterable[str]) -> str:
     if not key.endswith(":min"):  # a limit that was meant for another statistic would hardly ever fire there
-        candidates = (other for other in candidates if not (other.startswith(LATENCY) and other.endswith(":min")))
+        candidates = (other for other in candidates if GraphId.parse(other).variant != "min")
     return next(iter(difflib.get_close_matches(key.lower(), list(candidates), 1)), "")

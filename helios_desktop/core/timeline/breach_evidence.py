@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.graph_id import LATENCY, METRIC, GraphId
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.threshold import Breach
 from helios_desktop.core.model.times import RangeNs
@@ -21,13 +22,7 @@ def worst_range(breach: Breach) -> RangeNs:
 
 def worst_message(breach: Breach, candidates: Iterable[Observation]) -> Observation | None:
     """Choose the worst message among the observations in `worst_range`, or return None if there is no message."""
-    if breach.graph.startswith("latency:"):
-        wanted_type = "latency"
-    elif breach.graph.startswith("metric:"):
-        wanted_type = "metrics"
-    else:
-        wanted_type = "status"
-
+    wanted_type = {LATENCY: "latency", METRIC: "metrics"}.get(GraphId.parse(breach.graph).family, "status")
     messages = (observation for observation in candidates if observation.kind in _MESSAGES)
     return max(messages, key=lambda message: wanted_type in (read_frame(message.text).type or ""), default=None)
 

@@ -20,7 +20,7 @@ from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.exporter import ExportRequest, read_header
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.export.markdown import comparison_markdown
-from helios_desktop.core.graphs.definitions import LAG, source_graphs
+from helios_desktop.core.graphs.definitions import LAG, standard_graphs
 from helios_desktop.core.graphs.query import read_periods
 from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.notes import new_note
@@ -197,7 +197,7 @@ def test_counter_is_judged_only_by_the_growth_that_was_seen(tmp_path: Path) -> N
 def test_former_leader_is_compared_with_the_earlier_followers(lag: int, cells: tuple[str, ...] | None) -> None:
     def lines(**lags: int) -> dict[SeriesKey, SampledLine]:
         keys = {name: SeriesKey("lag", name, "value") for name in lags}
-        (graph,) = (graph for graph in source_graphs(keys.values()) if graph.key == LAG)
+        (graph,) = (graph for graph in standard_graphs() if graph.key == LAG)
         return {keys[name]: SampledLine(graph, name, np.full(60, float(lags[name]))) for name in lags}
 
     (change,) = graph_changes(lines(node1=2, node2=3), lines(node1=2, node3=lag))

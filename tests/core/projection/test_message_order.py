@@ -9,7 +9,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from helios_desktop.core.graphs.axes import TimeScale
-from helios_desktop.core.graphs.definitions import metric_graphs, range_graphs
+from helios_desktop.core.graphs.definitions import latency_graphs, metric_graphs
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.model.event_filter import EventFilter
@@ -51,7 +51,7 @@ def lines_of(driver: ReducerDriver) -> set[tuple[str, str, str]]:
     keys = driver.series.keys()
     period = GraphPeriod(START_S * NS, state.now_ns, state, driver.series)
     lines = set()
-    for definition in (*range_graphs(keys), *metric_graphs(keys, state)):
+    for definition in (*latency_graphs(keys), *metric_graphs(keys, state)):
         graph = GraphRow(definition)
         graph.update(VisibleData([period], TimeScale(START_S * NS, state.now_ns, 800), state.now_ns, state))
         lines |= {(definition.title, trace.line.name, trace.line.sender) for trace in graph.lines}

@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.alerts.delivery.notification_log import create_entry
-from helios_desktop.core.graphs.definitions import WAL_FSYNC, source_graphs
+from helios_desktop.core.graphs.definitions import WAL_FSYNC, cluster_graphs
 from helios_desktop.core.graphs.rates import counter_rates
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Phase
@@ -661,7 +661,7 @@ def test_metric_with_a_threshold_gets_a_history_first() -> None:
 def test_every_graph_of_etcd_can_be_read() -> None:
     cluster = FakeEtcdCluster(calm_s=40)
     keys = cluster.series.keys()
-    graphs = [graph for graph in source_graphs(keys) if graph.lines(keys, cluster.state)]
+    graphs = [graph for graph in cluster_graphs(keys, cluster.state) if graph.lines(keys, cluster.state)]
     assert {WAL_FSYNC, "commit_rate", "lag"} <= {graph.key for graph in graphs}
 
     for graph in graphs:

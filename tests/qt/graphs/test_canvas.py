@@ -280,7 +280,8 @@ def test_layout_follows_width_and_enlarged_graph(panel: GraphsPanel, live: FakeC
     assert second_legend.isVisible()
     assert title.geometry().contains(second_legend.geometry().center())
     assert panel.childAt(second_legend.geometry().center()) is second_legend.viewport()
-    assert panel.graphs[1].definition.explanation in [label.toolTip() for label in title.findChildren(QLabel)]
+    lag = panel.graphs[1].definition
+    assert f"{lag.explanation} {lag.note_explanation}" in [label.toolTip() for label in title.findChildren(QLabel)]
 
     assert title.free_area.left() >= title.width() // 3
 

@@ -28,6 +28,7 @@ from tests.tools.benchmarks import (
     pointer,
     results,
     start,
+    wide_week,
     window,
     zoom,
 )
@@ -72,6 +73,7 @@ BENCHMARKS: Final = {
     "compare": Benchmark(compare.measure),
     "many-metrics": Benchmark(many_metrics.measure),
     "bad-week": Benchmark(bad_week.measure, ("jq",), is_long=True),
+    "wide-week": Benchmark(wide_week.measure, is_long=True),
 }
 LINE: Final = "{:<48}  {:<26}  {:<40}  {}"
 
@@ -96,7 +98,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(
         "python -m tests.tools.benchmarks", description="The benchmarks of docs/reference/performance.md."
     )
-    choices = f"by default {', '.join(default_names)}; these take 20 to 70 minutes: {', '.join(long)}"
+    choices = f"by default {', '.join(default_names)}; these take 10 to 70 minutes: {', '.join(long)}"
     parser.add_argument("names", nargs="*", metavar="NAME", help=choices)
     parser.add_argument("--save", action="store_true", help="put the results into docs/reference/performance.md")
     options = parser.parse_args()

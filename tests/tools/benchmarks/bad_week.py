@@ -129,7 +129,7 @@ async def _run_window(journal: Path | None, night_ns: Sequence[int] = (), hour_s
     async with spec_server() as server:
         server.has_login = False
         with tempfile.TemporaryDirectory() as home:
-            _save_cluster(Path(home, "helios-desktop"), server.url, journal)
+            save_cluster(Path(home, "helios-desktop"), (server.url,), journal)
             environment = os.environ | {
                 "XDG_DATA_HOME": home,
                 "XDG_CONFIG_HOME": home,
@@ -143,14 +143,15 @@ async def _run_window(journal: Path | None, night_ns: Sequence[int] = (), hour_s
             return dict(json.loads((await window.communicate())[0]))
 
 
-def _save_cluster(folder: Path, url: str, journal: Path | None) -> None:
+def save_cluster(folder: Path, urls: tuple[str, ...], journal: Path | None) -> None:
+    """Save the cluster `prod` in the app's folder, with a copy of `journal` as its history."""
     (folder / "journals").mkdir(parents=True)
-    SavedClusters(folder).save(SavedCluster(id="prod", name="prod", addresses=(url,)))
+    SavedClusters(folder).save(SavedCluster(id="prod", name="prod", addresses=urls))
     if journal is not None:
         shutil.copy(journal, folder / "journals" / "profile-prod.journal")
 
 
-def _cost_s(window: MainWindow, act: Callable[[], object]) -> _Steps:
+def cost_s(window: MainWindow, act: Callable[[], object]) -> _Steps:
     """Call `act` and return the CPU time used by all threads until the app is idle again."""
     begun_s = time.process_time()
     is_busy = True
@@ -191,7 +192,7 @@ def _search_messages(window: MainWindow, hour_s: int) -> Generator[int, None, di
     def matches() -> list[Row]:
         return [row for row in panel.page.rows if row.type == "status" and f"commit {word}," in row.text]
 
-    yield from _cost_s(window, panel.header.tabs.toggle)
+    yield from cost_s(window, panel.header.tabs.toggle)
     assert panel.page.rows[0].is_message
     usage = {"idle": (yield from _idle_s(window, idle_ms))}
 
@@ -220,7 +221,7 @@ def _use(window: MainWindow, night_ns: Sequence[int], hour_s: int) -> Iterator[i
     window.resize(1_280, 800)
     while not window.panels.timeline.page.rows:
         yield _TICK_MS
-    yield from _cost_s(window, lambda: None)
+    yield from cost_s(window, lambda: None)
     usage = {"start": time.process_time()}
     if night_ns:
         timer = QTimer(window, interval=_TICK_MS)
@@ -228,31 +229,32 @@ def _use(window: MainWindow, night_ns: Sequence[int], hour_s: int) -> Iterator[i
         timer.start()
         costs_s = list[float]()
         for word, is_present in WORDS.items():
-            costs_s.append((yield from _cost_s(window, partial(_search, window, word))))
+            costs_s.append((yield from cost_s(window, partial(_search, window, word))))
             rows = window.panels.timeline.page.rows
             assert bool(rows) is is_present, (word, [row.text for row in rows[:3]])
         usage["search"] = max(costs_s)
 
         costs_s = []
         for length_s in (*LENGTHS_S, 43_200):
-            costs_s.append((yield from _cost_s(window, partial(time_range.follow, length_s))))
+            costs_s.append((yield from cost_s(window, partial(time_range.follow, length_s))))
         usage["range"] = max(costs_s)
         assert_drawn(window.panels.charts, lines=2, points=10)
 
         costs_s = []
         for at_ns in night_ns:
-            costs_s.append((yield from _cost_s(window, partial(window.panels.charts.pin_at, at_ns))))
+            costs_s.append((yield from cost_s(window, partial(window.panels.charts.pin_at, at_ns))))
             assert window.view.navigator.selected is not None
             assert not window.view.missing, window.view.missing
         usage["seek"] = fmean(costs_s)
-        yield from _cost_s(window, window.view.navigator.go_live)
+        yield from cost_s(window, window.view.navigator.go_live)
         timer.stop()
         usage["pause"] = max(later - earlier for earlier, later in pairwise(ticks))
         usage |= yield from _search_messages(window, hour_s)
     print(json.dumps(usage))
 
 
-def _drive(window: MainWindow, steps: Iterator[int]) -> None:
+def drive(window: MainWindow, steps: Iterator[int]) -> None:
+    """Run the event loop for as many milliseconds as each step yields, and then close the window."""
     wait_ms = None
     try:
         wait_ms = next(steps, None)
@@ -262,12 +264,12 @@ def _drive(window: MainWindow, steps: Iterator[int]) -> None:
         if wait_ms is None:
             window.close()
         else:
-            QTimer.singleShot(wait_ms, partial(_drive, window, steps))
+            QTimer.singleShot(wait_ms, partial(drive, window, steps))
 
 
 if __name__ == "__main__":
     register_plugins()
     tune()
     use = partial(_use, night_ns=json.loads(os.environ[_NIGHT]), hour_s=int(os.environ[_HOUR]))
-    startup.run = partial(startup.run, opened=lambda window: _drive(window, use(window)))
+    startup.run = partial(startup.run, opened=lambda window: drive(window, use(window)))
     sys.exit(main(sys.argv[1:]))

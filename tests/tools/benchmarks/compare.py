@@ -27,7 +27,9 @@ def measure(is_tiny: bool) -> list[Figure]:
     """Record two days, and compare them in a new process."""
     end_s = int(time.time())
     with tempfile.TemporaryDirectory() as folder:
-        journal = record_plain(Path(folder, "a.journal"), [(end_s - (300 if is_tiny else 2 * DAY_S), end_s)], _values)
+        journal = record_plain(
+            Path(folder, "a.journal"), [(end_s - (300 if is_tiny else 2 * DAY_S), end_s)], many_values
+        )
         cpu_s, growth_mb = map(float, output("compare", str(journal)).split())
     return [
         Figure("Compare two days with 64 metrics", cpu_s, "s", most=0.5, peer=empty_start()),
@@ -35,7 +37,8 @@ def measure(is_tiny: bool) -> list[Figure]:
     ]
 
 
-def _values(at_s: int, rng: random.Random) -> dict[str, float]:
+def many_values(at_s: int, rng: random.Random) -> dict[str, float]:
+    """Return a latency, 32 gauges and 32 counters."""
     gauges = {f"queue_{number}": round(rng.gauss(100, 5), 1) for number in range(32)}
     return {"latency": rng.uniform(2, 3)} | gauges | {f"calls_{number}_total": number * at_s for number in range(32)}
 

@@ -34,7 +34,7 @@ pauses when it first draws a long range of it. {measured}
 ## Running the benchmarks
 
 Run `make bench` on an idle machine, or `make bench ARGS='zoom idle'` for specific benchmarks. Add `--save` to `ARGS` to
-update this page. `memory-growth` and `bad-week` are slow, and run only when named.
+update this page. `memory-growth`, `bad-week` and `wide-week` are slow, and run only when named.
 
 {methods}
 """
@@ -45,6 +45,7 @@ METHODS: Final = {
     "start": "A warm start. The demo's time includes simulating and recording five minutes of history.",
     "bad-week": "Times last until the app is idle again. The crash is simulated by removing the final checkpoint. "
     "The search is for a rare commit index, and `jq` reads the same messages from a plain file.",
+    "wide-week": "A week of three gateways with 64 metrics each, which keep sending.",
     "one-cluster": "A recorder and Prometheus (scraping every second) monitor the same real etcd for 30 s.",
     "several-recorders": "One real etcd under 40 names, polled every 2 s. CPU time is scaled up for skipped polls.",
     "hundred-clusters": "One real etcd under 100 names. Memory includes the growth until the graphs are full.",
