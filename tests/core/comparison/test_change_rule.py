@@ -6,8 +6,9 @@ from collections.abc import Callable
 import numpy as np
 import pytest
 
-from helios_desktop.core.comparison.rule import STEP_S, Outcome, judge
+from helios_desktop.core.comparison.rule import Outcome, Scale, judge
 
+STEP_S = 5
 DAY_S = 86_400
 LENGTHS_S = (120, 600, 3_600, 21_600, DAY_S)
 
@@ -80,7 +81,8 @@ def changed_share(shapes: tuple[Callable, ...]) -> float:
     for seed, (shape, length_s, _round) in enumerate(itertools.product(shapes, LENGTHS_S, range(20))):
         rng = np.random.default_rng(seed)
         later = rng.uniform(DAY_S, 2 * DAY_S) + np.arange(0, length_s, STEP_S)
-        outcomes.append(judge(*shape(rng, np.array([later - DAY_S, later]))).outcome)
+        scale = Scale(is_counter=shape in (rare_errors, first_errors))
+        outcomes.append(judge(*shape(rng, np.array([later - DAY_S, later])), scale).outcome)
     return np.mean([outcome.is_change for outcome in outcomes])
 
 
@@ -103,25 +105,25 @@ def steady(count: int, *runs: tuple[int, float]) -> np.ndarray:
 @pytest.mark.parametrize(
     ("after", "verdict"),
     [
-        (steady(720, (720, 11.1)), (Outcome.AVERAGE, 10, 11.1)),
+        (steady(720, (720, 11.1)), (Outcome.TYPICAL, 10, 11.1)),
         (steady(720, (720, 10.9)), (Outcome.SAME, 10, 10.9)),
         (steady(600, (600, 12.4)), (Outcome.SAME, 10, 12.4)),
-        (steady(600, (600, 12.6)), (Outcome.AVERAGE, 10, 12.6)),
-        (steady(720, (240, 16)), (Outcome.AVERAGE, 10, 12)),
-        (steady(720, (180, 18)), (Outcome.SAME, 10, 12)),
-        (steady(720, (360, 18), (60, 7)), (Outcome.SAME, 10, 13.75)),
+        (steady(600, (600, 12.6)), (Outcome.TYPICAL, 10, 12.6)),
+        (steady(720, (10, 9_000), (710, 5)), (Outcome.TYPICAL, 10, 5)),
+        (steady(720, (480, 10), (240, 16)), (Outcome.LATE, 10, 16)),
+        (steady(720, (540, 10), (180, 16)), (Outcome.SAME, 10, 10)),
+        (steady(720, (240, 16)), (Outcome.SAME, 10, 10)),
         (steady(720, (4, 21)), (Outcome.PEAK, 10, 21)),
-        (steady(720, (3, 250)), (Outcome.SAME, 10, 11)),
+        (steady(720, (3, 250)), (Outcome.SAME, 10, 10)),
         (steady(720, (4, 4)), (Outcome.LOWEST, 10, 4)),
-        (steady(720, (718, np.nan)), (Outcome.TOO_LITTLE, 10, 10)),
-        (steady(720, (720, np.nan)), (Outcome.GONE, 10, None)),
+        (steady(720, (717, np.nan)), (Outcome.TOO_LITTLE, None, None)),
     ],
 )
 def test_verdict_has_the_numbers_that_decided(after: np.ndarray, verdict: tuple) -> None:
-    assert judge(steady(len(after)), after) == pytest.approx(verdict)
+    assert judge(steady(len(after)), after, Scale())[:3] == pytest.approx(verdict)
 
 
 def test_negligible_difference_is_no_change() -> None:
-    before, after = np.zeros(720), np.full(720, 3.0)
+    verdicts = [judge(np.zeros(720), np.full(720, 3.0), Scale(negligible=limit)) for limit in (2, 4)]
 
-    assert [judge(before, after, negligible).outcome for negligible in (2, 4)] == [Outcome.AVERAGE, Outcome.SAME]
+    assert [verdict.outcome for verdict in verdicts] == [Outcome.TYPICAL, Outcome.SAME]

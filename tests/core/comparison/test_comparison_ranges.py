@@ -5,7 +5,7 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from helios_desktop.core.comparison.ranges import Against, around_note, range_choices, summary_choices
+from helios_desktop.core.comparison.ranges import Against, around_note, range_choices
 from helios_desktop.core.journal.notes import new_note
 from helios_protocol.timestamps import NS
 
@@ -23,8 +23,9 @@ def test_ranges_are_equally_long_and_never_overlap(length: int, missing: set[Aga
     choices = range_choices((NOW - length, NOW), ALWAYS, UTC)
 
     assert set(Against) - choices.keys() == missing
+    assert choices.pop(Against.WITHIN).is_within
     for before, after in choices.values():
-        assert before[1] - before[0] == after[1] - after[0] >= length // 2
+        assert before[1] - before[0] == after[1] - after[0] == length
         assert before[1] <= after[0]
 
 
@@ -40,9 +41,9 @@ def test_day_earlier_begins_at_the_same_local_time(month: int, day: int, shift_h
 
 
 def test_range_is_cut_to_what_was_recorded() -> None:
-    pair = range_choices((NOW - DAY, NOW + DAY), (NOW - 2 * HOUR, NOW), UTC)[Against.HALVES]
+    pair = range_choices((NOW - DAY, NOW + DAY), (NOW - 2 * HOUR, NOW), UTC)[Against.WITHIN]
 
-    assert pair == ((NOW - 2 * HOUR, NOW - HOUR), (NOW - HOUR, NOW))
+    assert pair.after == (NOW - 2 * HOUR, NOW)
 
 
 @pytest.mark.parametrize(("before", "after", "length"), [(DAY, DAY, HOUR), (DAY, 600, 600), (300, DAY, 300)])
@@ -52,10 +53,3 @@ def test_note_has_up_to_an_hour_on_each_side(before: int, after: int, length: in
     pair = around_note(note, (NOW - before, NOW + 50 + after))
 
     assert pair == ((NOW - length, NOW), (NOW + 50, NOW + 50 + length))
-
-
-@pytest.mark.parametrize(("length", "days"), [(DAY + 20 * HOUR, []), (2 * DAY, [1]), (7 * DAY, [6]), (30 * DAY, [7])])
-def test_summary_compares_its_last_day_with_up_to_a_week_earlier(length: int, days: list[int]) -> None:
-    pairs = list(summary_choices((NOW - length, NOW), [], UTC))
-
-    assert pairs[:1] == [((NOW - DAY - count * DAY, NOW - count * DAY), (NOW - DAY, NOW)) for count in days]

@@ -36,5 +36,5 @@ def test_state_field_change_requires_reducer_version_bump() -> None:
     structs += [source.reader.memory for source in SOURCES.values()]
     fields = repr(sorted({kind.__struct_encode_fields__ for kind in structs}))
     # If this fails, raise REDUCER_VERSION, and then update both numbers here.
-    assert REDUCER_VERSION == 98
-    assert zlib.crc32(fields.encode()) == 729_630_616
+    assert REDUCER_VERSION == 99
+    assert zlib.crc32(fields.encode()) == 3_296_414_141

@@ -3,6 +3,8 @@
 import pytest
 from PySide6.QtWidgets import QApplication, QMenu
 
+from helios_desktop.core.comparison.compare import Comparison
+from helios_desktop.core.comparison.ranges import RangePair
 from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.text.formatting import plain_numbers
 from helios_desktop.core.timeline.derived_rows import note_row
@@ -34,7 +36,7 @@ async def window(host: FakeHost, live: FakeCluster, hidden_window: MainWindow) -
 
 async def page_text(window: MainWindow) -> str:
     text = window.panels.compare.text
-    await until(lambda: "Before:" in text.plain_text)
+    await until(lambda: "Just" in text.plain_text)
     return collapse_whitespace(plain_numbers(text.plain_text))
 
 
@@ -43,7 +45,8 @@ async def test_search_opens_the_table_and_a_line_shows_its_graph(window: MainWin
     user.search(window, "compare")
 
     text = await page_text(window)
-    assert text.index("queue") < text.index("Latency p99, node2") < text.index("Commits") < text.index("Elections 0 0")
+    assert text.index("queue") < text.index("Latency p99, node2") < text.index("Commits") < text.index("No change in")
+    assert "queue 1 9 ×9 at about" in text
     assert not charts.shown.has("metric:gauge:queue")
 
     user.click_link(page.text, "graph:0")
@@ -51,6 +54,40 @@ async def test_search_opens_the_table_and_a_line_shows_its_graph(window: MainWin
 
     assert charts.shown.has("metric:gauge:queue")
     assert "| **queue** |" in QApplication.clipboard().text()
+    assert [graph.definition.title for graph in ensure_drawn(charts).graphs] == ["queue"]
+    assert [label for label, _range in charts.graph_style.marks] == ["Change began"]
+    assert await page_text(window) == text
+
+    user.press(window, "Esc")
+    assert len(ensure_drawn(charts).graphs) > 1
+    assert not charts.graph_style.marks
+
+
+@pytest.mark.parametrize(("shift_s", "shown_s", "labels"), [(60, 120, ["Before", "After"]), (600, 60, ["After"])])
+def test_ranges_that_would_be_slivers_show_only_the_later(shift_s: int, shown_s: int, labels: list[str]) -> None:
+    comparison = Comparison(RangePair((-shift_s, 60 - shift_s), (0, 60)), 1)
+    shown, marks = compare_page._marked_range(comparison, None)
+    assert (shown, list(marks)) == ((60 - shown_s, 60), labels)
+
+
+async def test_line_of_latency_keeps_the_stored_statistic(window: MainWindow) -> None:
+    charts = window.panels.charts
+    charts.choose_latency("append_entries", "p50")
+    window.panels.compare.open()
+    await page_text(window)
+
+    user.click_link(window.panels.compare.text, "graph:1")
+
+    assert [graph.definition.threshold_key for graph in ensure_drawn(charts).graphs] == ["latency:append_entries:p50"]
+
+
+async def test_comparison_can_be_cancelled(window: MainWindow) -> None:
+    window.panels.compare.open()
+    assert "Comparing… 0%" in window.panels.compare.text.plain_text
+
+    user.click_link(window.panels.compare.text, "cancel:")
+
+    assert not window.panels.side.is_open("compare")
 
 
 @pytest.mark.parametrize(("width", "stays_open"), [(800, False), (1280, True)])
@@ -72,7 +109,7 @@ async def test_range_without_data_says_so(window: MainWindow) -> None:
     user.click_link(window.panels.compare.text, "against:WEEK")
 
     text = await page_text(window)
-    assert "(0% monitored)" in text
+    assert "Only the 0% that was monitored" in text
     assert "Too little data" in text
     assert window.panels.compare.findChild(ToolButton).isHidden()
 
@@ -84,7 +121,7 @@ async def test_note_compares_its_two_sides(window: MainWindow, live: FakeCluster
 
     user.click_link(window.panels.inspector.text, "compare:")
 
-    assert "queue 2.23 9" in await page_text(window)
+    assert "queue 1 9" in await page_text(window)
     assert window.view.nav_state.zoom_s == pytest.approx((note_s - 130, note_s + 130), abs=2)
 
 

@@ -38,6 +38,7 @@ RULE = replace(
         Graph(
             key="history",
             title="History",
+            grows=True,
             unit="",
             explanation="How many revisions each member has kept since its last compaction.",
             value=_history,
