@@ -21,17 +21,12 @@ _CLOCK_OR_TOTAL: Final = re.compile(r"uptime|timestamp|_(total|index|time_second
 
 
 class GraphChange(NamedTuple):
-    """The result for one graph.
-
-    Attributes:
-        lines: The line that `verdict` is about, and others that changed alike, or "all nodes". Empty for a lone line.
-        new_role: How the only node that sends a metric changed its role between the two values, if it did.
-    """
+    """The result for one graph. `lines` names those that changed alike, and `remark` what `verdict` would hide."""
 
     graph: GraphDefinition
     verdict: Verdict
     lines: Sequence[str] = ()
-    new_role: str = ""
+    remark: str = ""
 
 
 def rank(verdict: Verdict) -> tuple[int, float]:
@@ -54,7 +49,7 @@ def graph_changes(sampled: SampledGraphs, rule: Rule, is_judged: Mask) -> Iterat
             with np.errstate(all="ignore"):  # a server's values can overflow a sum
                 change = _new_or_gone(sampled, graph, rule, heard) or _change(sampled, graph, rule, is_judged)
             if len(nodes) == 1 and graph.metric and change.verdict.outcome.is_change:
-                change = change._replace(new_role=_new_role(sampled, min(nodes), change.verdict))
+                change = change._replace(remark=_new_role(sampled, min(nodes), change.verdict))
             yield change
 
 
@@ -102,10 +97,12 @@ def _change(sampled: SampledGraphs, graph: GraphDefinition, rule: Rule, is_judge
     results.sort(key=lambda result: (rank(result[1]), -(result[1].after or 0)))
     alike = [result for result in results if result[1].direction == results[0][1].direction != 0] or results[:1]
     name, verdict = alike[(len(alike) - 1) // 2]
-    if len(alike) >= max(2, len(results), sampled.node_count - graph.is_followers_only):
-        return GraphChange(graph, verdict, ["all followers" if graph.is_followers_only else "all nodes"])
     names = list(dict.fromkeys([name, *(other for other, _verdict in alike)]))
-    return GraphChange(graph, verdict, names if len(lines) > 1 and verdict.outcome is not Outcome.TOO_LITTLE else ())
+    if len(alike) >= max(2, len(results), sampled.node_count - graph.is_followers_only):
+        names = ["all followers" if graph.is_followers_only else "all nodes"]
+    top_name, top = alike[0]
+    remark = f"{top_name} reached {graph.value_text(top.after or 0)}" if rank(verdict)[1] - rank(top)[1] > 1 else ""
+    return GraphChange(graph, verdict, names * (len(lines) > 1 and verdict.outcome is not Outcome.TOO_LITTLE), remark)
 
 
 def _by_rank(lines: Mapping[str, Array]) -> Iterator[tuple[str, Array]]:

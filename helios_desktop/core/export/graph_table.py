@@ -7,13 +7,13 @@ import numpy as np
 
 from helios_desktop.core.export.csv_columns import spreadsheet_time, table_line
 from helios_desktop.core.graphs.periods import sender_at
-from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.journal.database import check_cancelled
+from helios_desktop.core.projection.history.series import SeriesLike
 from helios_desktop.core.text.formatting import TimeStyle, moment, plain_numbers
 
 
 def graph_table(
-    columns: Mapping[str, Samples], times: TimeStyle, separator: str, senders: Sequence[tuple[float, str]] = ()
+    columns: Mapping[str, SeriesLike], times: TimeStyle, separator: str, senders: Sequence[tuple[float, str]] = ()
 ) -> str:
     """Format samples as a table with a header and one row per timestamp.
 

@@ -38,7 +38,9 @@ class ListedValues:
         """Return a graph's value at the selected time, or at the end of the visible range."""
         at_ns = self._view.navigator.selected_ns
         if (source := self._view.source) is not None and _is_skipped(graph, data):
-            middle_ns = at_ns or round(data.end_s * NS)
+            wanted_ns = at_ns or round(data.end_s * NS)
+            ends_ns = (period.until_ns for period in data.periods if period.since_ns <= wanted_ns)
+            middle_ns = min(wanted_ns, max(ends_ns, default=wanted_ns))  # in a gap, the last values before it
             self.loader.open(source.recording_path)
             nearby = TimeScale(middle_ns - _NEARBY_NS, middle_ns + _NEARBY_NS, 1)
             data = data._replace(periods=self.loader.request(self._view, source, nearby))

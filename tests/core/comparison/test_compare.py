@@ -125,8 +125,8 @@ def test_summary_and_report_have_the_same_section(journal: Path) -> None:
         assert text in markdown
         assert text in section
     assert "sockets" not in markdown
-    assert "<b>|waiting" in [name.text for name in page.iterfind(".//*[@class='graph-name']")]
-    assert {mark.get("title") for mark in page.iterfind(".//*[@class='bar noted']")} == {"Deploy"}
+    assert "<b>|waiting" in " ".join(name.text for name in page.all(class_="graph-name"))
+    assert {mark.attributes["title"] for mark in page.all(class_="noted")} == {"Deploy"}
 
 
 def test_burst_is_a_change_and_a_mostly_missing_line_is_not_unchanged(tmp_path: Path) -> None:

@@ -174,3 +174,46 @@ def test_part_that_would_be_reduced_is_read_in_halves():
     )
     assert change_cells(comparison.changes[0]) == ("queue", "1", "9", "×9")
     assert shares == sorted(set(shares)) != [0]
+
+
+def test_node_that_changed_far_more_than_the_others_is_named():
+    times = np.arange(0, HOUR, 5)
+    (line,) = told(history(times, queue=np.where(times < 1_800, 10, [[20], [20], [500]])))[1:]
+    assert line == "queue, all nodes: 10 → 20 (×2), at about Mon 4 Jan 00:30, node3 reached 500"
+
+
+@pytest.mark.parametrize("reset_days", [2.5, 4.5, 6, 6.5])
+def test_leak_is_found_although_a_restart_reset_it(reset_days):
+    times = np.arange(0, 7 * DAY, 60)
+    heap = 100 + 150 * np.where(times < reset_days * DAY, times, times - reset_days * DAY) / DAY
+    (change,) = summary_comparison(history(times, heap=heap * noise(times, nodes=1))).changed
+    assert change.verdict.onset.is_drift
+    assert change.verdict.after > 2 * change.verdict.before
+
+
+@pytest.mark.parametrize(
+    ("days", "since_h", "until_h", "text"),
+    [
+        (7, 36, 84, "queue (for a while): 10 → 100 (×10), at about Tue 5 Jan 12:00"),
+        (7, 166, 168, "queue: 10 → 100 (×10), at about Sun 10 Jan 2"),
+        (1, 23.7, 24, "queue: 10 → 100 (×10), at about Mon 4 Jan 23:4"),
+    ],
+)
+def test_plateau_of_days_and_one_at_the_very_end(days, since_h, until_h, text):
+    times = np.arange(0, days * DAY, 60)
+    queue = np.where((since_h * HOUR <= times) & (times < until_h * HOUR), 100, 10)
+    assert told(history(times, queue=queue))[1].startswith(text)
+
+
+@pytest.mark.parametrize("first_day", [11, 12])
+def test_weekend_like_the_last_one_is_calm(first_day):
+    times = np.arange(0, 15 * DAY, 60)
+    story = history(times, (first_day * DAY, (first_day + 3) * DAY - 60), load=office(times))
+    assert told(story)[1:] == ["No change in 1 graph."]
+
+
+@pytest.mark.parametrize("spike_h", [1, 5])
+def test_spike_does_not_replace_a_lasting_fall(spike_h):
+    times = np.arange(0, 6 * HOUR, 15)
+    queue = np.where(abs(times - spike_h * HOUR) < 900, 900, np.where(times < 3 * HOUR, 100, 20))
+    assert told(history(times, queue=queue))[1].startswith("queue: 100 → 20")

@@ -81,7 +81,7 @@ def test_fitted_axis_has_exact_and_distinct_labels(power: int, mantissa: float, 
 
 @pytest.mark.parametrize(
     ("base", "peaks"),
-    [(1_000, (1_019, 1_021)), (1_000, (1_490, 1_510)), (1_000, (1_099, 1_101)), (10.5, (86.5, 87.5))],
+    [(1_000, (1_019, 1_021)), (1_000, (1_490, 1_510)), (1_000, (1_099, 1_101)), (10.5, (94.5, 95.5))],
     ids=["near 2 %", "near half", "near a fitted limit", "near a limit from zero"],
 )
 def test_live_axis_does_not_jump_back_and_forth(base: float, peaks: tuple[float, float]) -> None:

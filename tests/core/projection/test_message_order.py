@@ -54,7 +54,7 @@ def lines_of(driver: ReducerDriver) -> set[tuple[str, str, str]]:
     for definition in (*latency_graphs(keys), *metric_graphs(keys, state)):
         graph = GraphRow(definition)
         graph.update(VisibleData([period], TimeScale(START_S * NS, state.now_ns, 800), state.now_ns, state))
-        lines |= {(definition.title, trace.line.name, trace.line.sender) for trace in graph.lines}
+        lines |= {(definition.title, trace.line.name, graph.sender) for trace in graph.lines}
     return lines
 
 

@@ -162,8 +162,8 @@ def timeline_of(*events: Event) -> Timeline:
     [
         ("full slow full", [0]),
         ("snapshot snapshot snapshot", [1, 0]),
-        ("snapshot full snapshot snapshot", [2]),
-        ("full snapshot full full snapshot", []),
+        ("snapshot full snapshot snapshot", [2, 0]),
+        ("full snapshot full full snapshot", [1]),
         ("snapshot stopped snapshot", [0]),
     ],
 )

@@ -7,6 +7,7 @@ from PySide6.QtCore import QSettings, Qt
 from PySide6.QtWidgets import QComboBox
 from pytestqt.qtbot import QtBot
 
+from helios_desktop.core.graphs.polyline import parts_by_sender
 from helios_desktop.core.projection.history.series import ALL_RPCS
 from helios_desktop.qt.graphs.graph_list import listed_graphs, toggle_in_view
 from helios_desktop.qt.graphs.panel import GraphsPanel
@@ -176,11 +177,7 @@ def test_totals_have_a_short_legend_after_a_failover(panel: GraphsPanel, live: F
     show(panel.view, live.monitor)
 
     strokes = {trace.line.name: panel.drawn[0].pen_of(trace.line)[1] for trace in graph(panel).all_lines}
-    assert strokes == {
-        "node2 mean": Qt.PenStyle.SolidLine,
-        "node1 mean": Qt.PenStyle.SolidLine,
-        "node2 avg since start": Qt.PenStyle.DashLine,
-    }
+    assert strokes == {"mean": Qt.PenStyle.SolidLine, "avg since start": Qt.PenStyle.DashLine}
     assert graph(panel).axis.top < 10
     assert entries(panel.labels.statistic_menu) == ["mean", "avg", "min", "max"]
 
@@ -262,8 +259,12 @@ def test_isolated_statistic_survives_leader_change(panel: GraphsPanel, live: Fak
     lead("node2", 5)
     panel.redraw()
 
-    assert [trace.line.name for trace in graph(panel).lines] == ["node2 avg", "node1 avg"]
-    assert [row[0] for row in legend(panel)[:2]] == ["node2 avg", "node1 avg"]
+    (average,) = graph(panel).lines
+    assert [row[0] for row in legend(panel)] == ["avg", "min", "max"]
+    assert [node for node, _part in parts_by_sender(average.points, graph(panel).senders)] == ["node1", "node2"]
+    assert panel.drawn[0].pen_of(average.line)[0] == panel.graph_style.colour_of("node2")
+    columns = graph(panel).columns()
+    assert {name: set(part.values) for name, part in columns.items()} == {"node2 avg": {5}, "node1 avg": {4}}
 
     (commits,) = graph(panel, "commit_rate").lines
     assert panel.drawn[1].pen_of(commits.line)[0] == panel.view.theme.text_secondary, "commits belong to no node"

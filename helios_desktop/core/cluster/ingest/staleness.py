@@ -57,13 +57,17 @@ def current_latency(observer: ObserverState, now_ns: EpochNs) -> Sourced[Latency
     Latency also becomes stale when the node turns into a follower, because followers send no RPCs.
     """
     latency = observer.report.latency
-    role = observer.report.role
-    if latency is None:
-        return None
-    is_first_role = role is not None and role.at_ns == observer.freshness.steady_ns
-    if role is not None and role.value is Role.FOLLOWER and role.at_ns > latency.at_ns and not is_first_role:
+    if latency is None or role_since_latency(observer) is Role.FOLLOWER:
         return None
     return latency if latency.at_ns >= _uninterrupted_since_ns(observer, latency, now_ns) else None
+
+
+def role_since_latency(observer: ObserverState) -> Role | None:
+    """Return the role that the server's node took after its last latency message, or None if it kept its role."""
+    latency, role = observer.report.latency, observer.report.role
+    if latency is None or role is None or role.at_ns <= latency.at_ns or role.at_ns == observer.freshness.steady_ns:
+        return None
+    return role.value
 
 
 def stats_by_rpc(latency: Sourced[Latency] | None) -> Mapping[str, Stats]:

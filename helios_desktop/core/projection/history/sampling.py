@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from helios_desktop.core.cluster.ingest.counter_samples import is_rate_interval
 from helios_desktop.core.cluster.ingest.interval_means import is_cumulative
-from helios_desktop.core.cluster.ingest.staleness import current_latency, last_off_ns, stats_by_rpc
+from helios_desktop.core.cluster.ingest.staleness import current_latency, last_off_ns, role_since_latency, stats_by_rpc
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status
 from helios_desktop.core.cluster.state import ClusterState, IntervalMean, ObserverState
 from helios_desktop.core.diagnosis.rules.catalog import GRAPHS
@@ -34,6 +34,7 @@ _CATCH_UP_NS: Final = 300 * NS
 A node is catching up if its commit index is below the highest index reported within this window. Older reports are
 ignored because, after a data loss, the node might never reach their index.
 """
+_NOT_LEADING: Final = (Role.FOLLOWER, Role.CANDIDATE, Role.LEARNER)
 _REGULAR: Final[tuple[SeriesKind, ...]] = ("rpc", "peer", "round_trip", "measured")
 _COMMIT_RATE: Final = SeriesKey("commit_rate", "", "value")
 
@@ -80,6 +81,18 @@ def add_samples(store: SeriesStore, before: ClusterState, after: ClusterState, o
     _add_reported(store, after, old_observer, observer, observation)
 
 
+def _end_replication(store: SeriesStore, state: ClusterState, observer: ObserverState) -> None:
+    """End a leader's AppendEntries percentiles if it says that it no longer leads."""
+    if (role := observer.report.role) is not None and role.value in _NOT_LEADING:
+        for key, series in store.of_kinds("rpc", "peer"):
+            if _is_replication(key) and series.origin == origin_of(observer):
+                series.end(state.now_ns / NS)
+
+
+def _is_replication(key: SeriesKey) -> bool:
+    return not key.rpc if key.kind == "peer" else key.kind != "sender" and is_heartbeat(key.name)
+
+
 def _is_new(report: Sourced[Any] | None, previous: object, state: ClusterState) -> bool:
     """Return whether a report has just arrived. One from the last run also reappears, when its server turns up."""
     return report is not None and report is not previous and report.at_ns >= state.launched_ns
@@ -114,6 +127,8 @@ def _add_reported(
 
     if old_observer is not None and observer.report.measurements is not old_observer.report.measurements:
         _add_measured(store, state, observer, observation.received_ns)
+    if old_observer is not None and old_observer.report.has_role(Role.LEADER):
+        _end_replication(store, state, observer)
     if not (has_latency or has_status):
         return
 
@@ -178,11 +193,12 @@ def _sample_ranges(store: SeriesStore, before: ClusterState, after: ClusterState
     sent_s = None if reported_latency is None else reported_latency.at_ns / NS
     by_rpc = stats_by_rpc(reported_latency)
     origin = None if reporter is None else origin_of(reporter)
+    new_role = None if reporter is None else role_since_latency(reporter)
     for key, series in store.of_kinds("rpc_range", "sender"):
         is_reset = key.name in by_rpc and not by_rpc[key.name].count
-        if series.origin != origin or is_reset:
+        if series.origin != origin or is_reset or (new_role in _NOT_LEADING and _is_replication(key)):
             series.end(after.now_ns / NS)
-        elif key.is_state and series.last_s == sent_s:
+        elif key.is_state and series.last_s == sent_s and new_role is None:  # a later term revives no old value
             series.resume()
 
     if is_new and reporter is not None and reporter is observer and not reporter.connection.is_catching_up:
