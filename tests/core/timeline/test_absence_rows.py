@@ -185,3 +185,24 @@ def test_summary_of_a_recording_has_the_line(tmp_path: Path) -> None:
     assert summary is not None
     (item,) = build_summary(summary, [], UTC).lists["Meanwhile"]
     assert plain_numbers(item).endswith(CHANGES)
+
+
+@pytest.mark.parametrize(("length_s", "is_compared", "lines"), [(60, True, 1), (900, True, 2), (60, False, 2)])
+def test_short_absences_without_a_change_share_a_line(length_s: int, is_compared: bool, lines: int) -> None:
+    night = evening()
+    night.watch(20)
+    row = listed(night)[-1]
+    since_ns = row.absence.until_ns - length_s * NS
+    absence = replace(row.absence, since_ns=since_ns, sleep_ns=(since_ns, row.absence.until_ns))
+    if not is_compared:
+        absence = replace(absence, before=replace(absence.before, term=None))
+    rows = [
+        replace(row, key=str(number), event=number, at_ns=row.at_ns + number * NS, absence=absence, rest=str(number))
+        for number in (1, 2)
+    ]
+
+    groups = group_for_window(rows, UTC, has_older=False, is_filtered=False)
+
+    assert len(groups) == lines
+    assert groups[0].row.at_ns == rows[1].at_ns
+    assert [row for group in groups for row in group.rows] == rows[::-1]

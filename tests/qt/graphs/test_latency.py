@@ -225,7 +225,7 @@ def test_choices_belong_to_their_cluster(panel: GraphsPanel, live: FakeCluster) 
 
 
 @pytest.mark.slow
-def test_each_leader_has_own_legend_rows(panel: GraphsPanel, live: FakeCluster) -> None:
+def test_legend_has_one_entry_per_statistic_in_the_colour_of_its_sender(panel: GraphsPanel, live: FakeCluster) -> None:
     for leader, term, avg_ms in [("node1", 4, 40)] * 4 + [("node2", 5, 2)] * 3 + [("node1", 6, 7)]:
         advance_cluster(live, 5, leader=leader, term=term)
         stats = {"count": 9, "avg_value_ms": avg_ms, "min_value_ms": 1, "max_value_ms": 2 * avg_ms}
@@ -233,16 +233,15 @@ def test_each_leader_has_own_legend_rows(panel: GraphsPanel, live: FakeCluster) 
     show(panel.view, live.monitor)
 
     rows = {name: values for name, *values in legend(panel)}
-    assert rows["node1 avg"] == ["7 ms", "40 ms", "40 ms"]
-    assert rows["node2 avg"] == ["\N{EN DASH}", "2 ms", "2 ms"]
+    assert rows.keys() == {"avg", "min", "max"}
+    assert (rows["avg"][0], rows["avg"][2]) == ("7 ms", "40 ms (avg)")
     layout = panel.drawn[0]
-    pens = {trace.line.name: layout.pen_of(trace.line) for trace in graph(panel).lines}
-    assert pens.keys() == rows.keys()
-    assert pens["node1 avg"] == (layout.style.colour_of("node1"), Qt.PenStyle.SolidLine)
-    assert pens["node2 max"] == (layout.style.colour_of("node2"), Qt.PenStyle.DotLine)
+    (average,) = graph(panel).curves
+    assert layout.pen_of(average.line) == (layout.style.colour_of("node1"), Qt.PenStyle.SolidLine)
 
     panel.view.navigator.select_time((START_S + 32) * NS)
-    assert graph(panel).current == {"node2 avg": 2, "node2 min": 1, "node2 max": 4}
+    assert graph(panel).current == {"avg": 2, "min": 1, "max": 4}
+    assert panel.drawn[0].pen_of(average.line)[0] == layout.style.colour_of("node2")
 
 
 def test_isolated_statistic_survives_leader_change(panel: GraphsPanel, live: FakeCluster) -> None:
