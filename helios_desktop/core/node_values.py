@@ -8,14 +8,8 @@ from typing import Any, Final, NamedTuple
 
 from helios_desktop.core.cluster.ingest.staleness import current_latency, last_off_ns, stats_by_rpc
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
-from helios_desktop.core.cluster.state import (
-    ClusterState,
-    IntervalMean,
-    LatencyBaseline,
-    ObserverState,
-    is_state_old,
-    observers_by_node,
-)
+from helios_desktop.core.cluster.observer_state import IntervalMean, LatencyBaseline, ObserverState, observers_by_node
+from helios_desktop.core.cluster.state import ClusterState, is_state_old
 from helios_desktop.core.diagnosis.health.leader import is_reported_stopped
 from helios_desktop.core.diagnosis.rules.adviser import adviser_of
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Reachability

@@ -7,7 +7,8 @@ from pathlib import Path
 from typing import Any
 
 from helios_desktop.core.cluster.checkpoint import restore, store
-from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState
+from helios_desktop.core.cluster.observer_state import ObserverState
+from helios_desktop.core.cluster.state import ClusterState, NodeState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import (
     Cause,

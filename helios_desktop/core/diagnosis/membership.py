@@ -9,7 +9,8 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import ClusterState, MemberChange, ObserverState
+from helios_desktop.core.cluster.observer_state import ObserverState
+from helios_desktop.core.cluster.state import ClusterState, MemberChange
 from helios_desktop.core.diagnosis.health.evidence import quorum_of
 from helios_desktop.core.diagnosis.health.joining import admit_new_members
 from helios_desktop.core.diagnosis.health.role_spans import MAX_REMOVED, rename_role_spans

@@ -1,6 +1,7 @@
 """The warning under a cluster's headline: trouble that does not change its health."""
 
-from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.cluster.observer_state import ObserverState
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.rules.rule import HEALTH
 from helios_desktop.core.text.formatting import TimeStyle, clock_style, row_time_text
 from helios_protocol.timestamps import NS, EpochNs

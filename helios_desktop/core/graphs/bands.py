@@ -5,7 +5,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from helios_desktop.core.cluster.ingest.subscriptions import off_spans
-from helios_desktop.core.cluster.state import STALE_AFTER_NS
+from helios_desktop.core.cluster.observer_state import STALE_AFTER_NS
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS

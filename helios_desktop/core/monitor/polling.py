@@ -3,7 +3,8 @@
 from typing import Final
 
 from helios_desktop.core.cluster.ingest.connection_stats import is_missing_status, is_reported_down
-from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.cluster.observer_state import ObserverState
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import RECEIVING, Phase
 from helios_protocol.message_types import MESSAGE_TYPES
 from helios_protocol.messages import Body, CustomMetrics, Status, UptimeHistory

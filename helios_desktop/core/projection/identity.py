@@ -12,7 +12,8 @@ from typing import Any, Final, NamedTuple
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
-from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, ObserverState
+from helios_desktop.core.cluster.observer_state import STALE_AFTER_NS, ObserverState
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis import evaluation
 from helios_desktop.core.diagnosis.health.joining import is_unconfigured
 from helios_desktop.core.model.event import Event, OtherCluster

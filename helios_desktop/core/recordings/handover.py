@@ -9,7 +9,8 @@ from itertools import pairwise
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState
+from helios_desktop.core.cluster.observer_state import STALE_AFTER_NS
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.incidents.faults import with_sleeps
 from helios_desktop.core.journal.copying import TimeSlice
 from helios_desktop.core.journal.gaps import MAX_PAUSE_NS, RecordingGap

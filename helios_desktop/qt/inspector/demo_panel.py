@@ -8,7 +8,7 @@ from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QFrame, QGridLayout, QPushButton, QWidget
 
 from helios_desktop.core.cluster.ingest.connection_stats import is_reported_down
-from helios_desktop.core.cluster.state import observers_by_node
+from helios_desktop.core.cluster.observer_state import observers_by_node
 from helios_desktop.core.config.cluster_config import DemoAccess, DemoError
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.text.formatting import latency_text

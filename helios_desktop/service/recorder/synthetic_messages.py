@@ -4,7 +4,8 @@ from collections.abc import Collection, Sequence
 from statistics import fmean
 from typing import Final
 
-from helios_desktop.core.cluster.state import ClusterState, observers_by_node
+from helios_desktop.core.cluster.observer_state import observers_by_node
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.member_report import MemberReport, Role
 from helios_desktop.core.model.observation import Observation
 from helios_protocol.messages import Latency, Snapshot, StateChange, Stats

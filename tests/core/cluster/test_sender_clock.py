@@ -6,7 +6,7 @@ from itertools import pairwise
 import pytest
 
 from helios_desktop.core.cluster.ingest.sender_clock import next_clock
-from helios_desktop.core.cluster.state import SenderClock
+from helios_desktop.core.cluster.observer_state import SenderClock
 from helios_protocol.timestamps import format_timestamp
 from tests.support.reducer_driver import NS, START_S
 

@@ -2,7 +2,8 @@
 
 from pathlib import Path
 
-from helios_desktop.core.cluster.state import ClusterState, MessageCounters, ObserverState, Traffic
+from helios_desktop.core.cluster.observer_state import MessageCounters, ObserverState, Traffic
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.event_source import EVERYTHING, EventSource
 from helios_desktop.core.export.metadata import merged_quality, quality_lines, read_meta, states_of
 from helios_desktop.core.journal.reader import JournalReader

@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import REDUCER_VERSION, restore, store
-from helios_desktop.core.cluster.state import RateSample, Traffic
+from helios_desktop.core.cluster.observer_state import RateSample, Traffic
 from helios_desktop.core.diagnosis import evaluation
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.observation import tick

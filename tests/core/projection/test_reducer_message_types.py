@@ -4,7 +4,7 @@ import zlib
 
 from msgspec import Struct
 
-from helios_desktop.core.cluster import state
+from helios_desktop.core.cluster import observer_state, state
 from helios_desktop.core.cluster.checkpoint import REDUCER_VERSION
 from helios_desktop.core.model import member_report
 from helios_desktop.core.model.event_types import EVENT_TYPES
@@ -29,7 +29,7 @@ def test_each_topic_belongs_to_one_message_type() -> None:
 
 
 def test_state_field_change_requires_reducer_version_bump() -> None:
-    modules = (state, member_report)
+    modules = (state, observer_state, member_report)
     structs = [
         kind for item in modules for kind in vars(item).values() if isinstance(kind, type) and issubclass(kind, Struct)
     ]

@@ -5,7 +5,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
+from helios_desktop.core.cluster.observer_state import ObserverState
+from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan
 from helios_desktop.core.journal.gaps import NOT_MONITORED
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.fault import FindingSpan

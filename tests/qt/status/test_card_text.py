@@ -3,7 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, RoleSpan
+from helios_desktop.core.cluster.observer_state import ObserverState
+from helios_desktop.core.cluster.state import ClusterState, NodeState, RoleSpan
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.health import ClusterHealth, Finding, Health, MemberHealth, Reachability
 from helios_desktop.core.model.member_report import Capabilities, Measurement, Role, Sourced

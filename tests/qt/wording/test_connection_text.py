@@ -2,7 +2,7 @@
 
 import pytest
 
-from helios_desktop.core.cluster.state import STALE_AFTER_NS
+from helios_desktop.core.cluster.observer_state import STALE_AFTER_NS
 from helios_desktop.core.diagnosis.warning import warning_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase

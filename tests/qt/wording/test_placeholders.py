@@ -5,7 +5,7 @@ from functools import partial
 
 import pytest
 
-from helios_desktop.core.cluster.state import STALE_AFTER_NS
+from helios_desktop.core.cluster.observer_state import STALE_AFTER_NS
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, LATENCY, standard_graphs
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase

@@ -11,7 +11,8 @@ from typing import Final, NamedTuple
 from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition, ConditionReport, EndedCondition
 from helios_desktop.core.cluster.ingest.coverage import has_just_launched
 from helios_desktop.core.cluster.ingest.staleness import current_latency
-from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState
+from helios_desktop.core.cluster.observer_state import STALE_AFTER_NS
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event import Event, LatencyRise, LeaderChange, sanitize_line, summary
 from helios_desktop.core.model.event_types import Severity

@@ -7,15 +7,8 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import (
-    MAX_MESSAGE_TYPES,
-    MAX_SPANS,
-    ClusterState,
-    Freshness,
-    ObserverState,
-    RateSample,
-    Traffic,
-)
+from helios_desktop.core.cluster.observer_state import MAX_MESSAGE_TYPES, Freshness, ObserverState, RateSample, Traffic
+from helios_desktop.core.cluster.state import MAX_SPANS, ClusterState
 from helios_desktop.core.model.event import ConnectionEvent, Event, Gap, sanitize_line
 from helios_desktop.core.model.member_report import Sourced
 from helios_desktop.core.model.observation import (

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.ingest.interval_means import next_mean
 from helios_desktop.core.cluster.ingest.sender_clock import next_clock
 from helios_desktop.core.cluster.ingest.staleness import current_latency, stats_by_rpc
-from helios_desktop.core.cluster.state import CounterSample, IntervalMean, ObserverState
+from helios_desktop.core.cluster.observer_state import CounterSample, IntervalMean, ObserverState
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_protocol.messages import DecodedFrame
 from helios_protocol.timestamps import EpochNs

@@ -8,7 +8,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import ClusterState, ObserverState, PendingEvent, PendingKey
+from helios_desktop.core.cluster.observer_state import ObserverState
+from helios_desktop.core.cluster.state import ClusterState, PendingEvent, PendingKey
 from helios_desktop.core.model.event import Event, Fact
 from helios_desktop.core.model.event_cache import event_bytes
 from helios_desktop.core.model.member_report import role_of

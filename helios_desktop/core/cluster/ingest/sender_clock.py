@@ -7,7 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import SenderClock
+from helios_desktop.core.cluster.observer_state import SenderClock
 from helios_protocol.timestamps import NS, EpochNs, parse_timestamp
 
 _MAX_CHANGE_NS: Final = 30 * NS

@@ -9,7 +9,8 @@ from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
 from helios_desktop.core.cluster.ingest.subscriptions import off_spans
-from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.cluster.observer_state import ObserverState
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.member_report import RESTART_TOLERANCE_NS, Role, Sourced
 from helios_desktop.core.model.observation import CONNECTED, RECEIVING, STATUS_PERIOD_NS
 from helios_protocol.messages import Latency, Metric, Stats

@@ -3,7 +3,8 @@
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.ingest.connection_stats import add_gap, end_gap
-from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, ObserverState, observers_by_node
+from helios_desktop.core.cluster.observer_state import STALE_AFTER_NS, ObserverState, observers_by_node
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, Gap
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth
 from helios_desktop.core.model.member_report import Role

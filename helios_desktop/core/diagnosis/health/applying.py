@@ -10,7 +10,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import ApplyProgress, ObserverState, WriteHistory
+from helios_desktop.core.cluster.observer_state import ObserverState
+from helios_desktop.core.cluster.state import ApplyProgress, WriteHistory
 from helios_desktop.core.diagnosis.health.evidence import Evidence
 from helios_desktop.core.model.member_report import MemberStatus, Role
 from helios_protocol.timestamps import NS

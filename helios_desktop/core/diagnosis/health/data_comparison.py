@@ -3,7 +3,8 @@
 from itertools import chain
 from typing import NamedTuple
 
-from helios_desktop.core.cluster.state import ClusterState, observers_by_node
+from helios_desktop.core.cluster.observer_state import observers_by_node
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.member_report import DataHash, Sourced
 from helios_desktop.core.text.sentences import names_text
 from helios_protocol.sorting import sorted_names

@@ -9,7 +9,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import ClusterState, DataLoss, DirtyLevel, ObserverState, WriteHistory
+from helios_desktop.core.cluster.observer_state import ObserverState
+from helios_desktop.core.cluster.state import ClusterState, DataLoss, DirtyLevel, WriteHistory
 from helios_desktop.core.diagnosis.health.evidence import Evidence
 from helios_desktop.core.diagnosis.health.joining import is_waiting_to_join
 from helios_desktop.core.model.event import ClusterReset

@@ -5,7 +5,8 @@ etcd needs none of this: a member must be added before it can start.
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.cluster.observer_state import ObserverState
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.member_report import MemberReport
 
 

@@ -5,7 +5,8 @@ from typing import Final, NamedTuple
 
 from msgspec import Struct
 
-from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
+from helios_desktop.core.cluster.observer_state import ObserverState
+from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan
 from helios_desktop.core.diagnosis.health.commits import has_committed_since, have_commits_ended, is_commit_overdue
 from helios_desktop.core.diagnosis.health.evidence import Evidence
 from helios_desktop.core.diagnosis.health.unresponsive import silent_servers

@@ -6,7 +6,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, RoleSpan, observers_by_node
+from helios_desktop.core.cluster.observer_state import ObserverState, observers_by_node
+from helios_desktop.core.cluster.state import ClusterState, NodeState, RoleSpan
 from helios_desktop.core.diagnosis.health.evidence import Evidence
 from helios_desktop.core.diagnosis.health.replication import IN_FLIGHT_LAG, IN_FLIGHT_NS, missing_entries, status_at
 from helios_desktop.core.model.health import LOST, MemberHealth

@@ -3,7 +3,7 @@
 from enum import Enum, auto
 from typing import Final
 
-from helios_desktop.core.cluster.state import ObserverState
+from helios_desktop.core.cluster.observer_state import ObserverState
 from helios_desktop.core.diagnosis.health.evidence import Evidence
 from helios_desktop.core.model.fault import KEEP_FIRING_NS
 from helios_desktop.core.model.health import MemberHealth, Reachability

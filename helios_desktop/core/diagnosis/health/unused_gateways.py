@@ -5,7 +5,8 @@ No address is matched with a name. Both are the server's choice, and a wrong gue
 
 from typing import NamedTuple
 
-from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.cluster.observer_state import ObserverState
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.health.evidence import Evidence
 from helios_desktop.core.diagnosis.health.joining import is_waiting_to_join
 from helios_desktop.core.model.event import sanitize_line

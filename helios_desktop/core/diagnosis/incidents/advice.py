@@ -7,7 +7,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import ClusterState, observers_by_node
+from helios_desktop.core.cluster.observer_state import observers_by_node
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.rules.adviser import adviser_of
 from helios_desktop.core.diagnosis.rules.catalog import RULES
 from helios_desktop.core.diagnosis.rules.commands import host_of

@@ -5,7 +5,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import MemberChange, ObserverState
+from helios_desktop.core.cluster.observer_state import ObserverState
+from helios_desktop.core.cluster.state import MemberChange
 from helios_desktop.core.diagnosis.health.symptoms import statuses_of, unchanged_statuses
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.rule import has_recovered

@@ -9,7 +9,8 @@ from helios_desktop.core.cluster.ingest.counter_samples import is_rate_interval
 from helios_desktop.core.cluster.ingest.interval_means import is_cumulative
 from helios_desktop.core.cluster.ingest.staleness import current_latency, last_off_ns, role_since_latency, stats_by_rpc
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status
-from helios_desktop.core.cluster.state import ClusterState, IntervalMean, ObserverState
+from helios_desktop.core.cluster.observer_state import IntervalMean, ObserverState
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.diagnosis.rules.catalog import GRAPHS
 from helios_desktop.core.model.member_report import Role, Sourced
 from helios_desktop.core.model.observation import CONNECTED, STATUS_PERIOD_NS, Kind, Observation

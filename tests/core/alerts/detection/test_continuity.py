@@ -8,7 +8,8 @@ from msgspec.structs import replace
 from helios_desktop.core.alerts.alert import Alert, AlertProblem, Alerts, Condition, ConditionReport, EndedCondition
 from helios_desktop.core.alerts.detection.continuity import AlertContinuity
 from helios_desktop.core.alerts.lifecycle import UNSEEN_END_CHECKS, check_alerts
-from helios_desktop.core.cluster.state import ClusterState, ConnectionState, Freshness, ObserverState
+from helios_desktop.core.cluster.observer_state import ConnectionState, Freshness, ObserverState
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.fault import FindingSpan
 from helios_desktop.core.model.health import ClusterHealth, Health, MemberHealth, Reachability, Writes

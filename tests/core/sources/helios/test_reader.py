@@ -2,7 +2,7 @@
 
 import pytest
 
-from helios_desktop.core.cluster.state import MAX_MESSAGE_TYPES, MessageCounters
+from helios_desktop.core.cluster.observer_state import MAX_MESSAGE_TYPES, MessageCounters
 from helios_desktop.core.model.event import MonitorSuspended, summary
 from helios_desktop.core.model.member_report import Contact, MemberStatus, Restart, Role
 from helios_desktop.core.model.observation import Cause, Kind, Phase

@@ -5,7 +5,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState
+from helios_desktop.core.cluster.observer_state import STALE_AFTER_NS
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.sources.address_parser import parse_address

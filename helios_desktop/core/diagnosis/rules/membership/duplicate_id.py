@@ -6,7 +6,7 @@ This is reported as a single configuration error rather than a stream of role ch
 from collections import Counter
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.state import NOT_CONNECTED
+from helios_desktop.core.cluster.observer_state import NOT_CONNECTED
 from helios_desktop.core.diagnosis.rules.context import RuleContext
 from helios_desktop.core.diagnosis.rules.rule import Rule, Scope, Step, ToolQuery
 from helios_desktop.core.model.health import Finding
