@@ -143,7 +143,7 @@ class Format(StrEnum):
         "md",
         "Markdown",
         ".md",
-        "a summary and a table, for a ticket or a chat",
+        "a summary and a table, for a ticket",
         markdown_lines,
         markdown_header,
     )

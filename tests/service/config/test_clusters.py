@@ -117,7 +117,7 @@ def test_missing_credential_fails_the_check_inside_the_unit(tmp_path: Path, monk
     save_prod(tmp_path)
     (tmp_path / "prdo.password").write_text("correct horse")
 
-    with pytest.raises(ConfigError, match="login at prod is incomplete"):
+    with pytest.raises(ConfigError, match=r"login at prod is incomplete.* credential prod\.password"):
         check(tmp_path / "gateway.toml", 'sources = ["prod"]')
 
 

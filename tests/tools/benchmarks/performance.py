@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final
 
-from tests.tools.benchmarks.formatting import COLUMNS, cells, verdict
+from tests.tools.benchmarks.formatting import COLUMNS, cells
 from tests.tools.benchmarks.results import Results, load
 
 DOCS: Final = Path(__file__).parents[3] / "docs"
@@ -14,15 +14,15 @@ PAGE: Final = """\
 The window is compared with a bare PySide6 and pyqtgraph window, the recorder with Prometheus, and the gateway with
 plain aiohttp. Both sides of each ratio (`×`) come from the same run. Absolute values depend on the machine.
 
-{verdict}
-
 ## Results
 
 {table}
 
 Times are CPU times, except for the first two starts, the UI pause and the alert delay. The *bad week* is seven days of
 three Helios nodes, including one night with an election every 20 s and one with an error every second. The window
-pauses when it first draws a long range of it. {measured}
+pauses when it first draws a long range of it.
+
+{measured}
 
 ## Sizing
 
@@ -71,7 +71,6 @@ def performance_page(results: Results) -> str:
         *(cells(figure) for name in METHODS if name in results for figure in results[name].figures),
     ]
     return PAGE.format(
-        verdict=verdict({name: result.figures for name, result in results.items()}),
         methods="\n".join(f"- `{name}`: {method}" for name, method in METHODS.items()),
         table="\n".join(f"| {' | '.join(row)} |" for row in rows),
         measured=" ".join(_measured(results)),
@@ -84,8 +83,10 @@ def _measured(results: Results) -> Iterator[str]:
     for name, result in results.items():
         run = f"on {result.cores} cores ({result.processor}), with Python {result.python} and Qt {result.qt}"
         runs.setdefault(run, []).append(name)
-    for run, names in runs.items():
-        yield f"Measured {run}." if len(names) == len(METHODS) else f"Measured {run}: {', '.join(names)}."
+    usual, *others = sorted(runs, key=lambda run: -len(runs[run]))
+    yield f"Measured {usual}."
+    for run in others:
+        yield f"{', '.join(f'`{name}`' for name in runs[run])}: {run}."
 
 
 PAGES: Final[dict[str, Callable[[], str]]] = {
