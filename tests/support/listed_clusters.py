@@ -16,7 +16,14 @@ class ListedCluster(SimulatedCluster):
     def __init__(self, name: str, level: str = "healthy") -> None:
         super().__init__(Simulation(seed=7, nodes=1, is_stable=True), now_ns=time.time_ns)
         self.level = level
-        self.extensions = BackendExtensions([OverviewStream(self._describe)], health=lambda: self.level)
+        self.alerts = list[str]()
+        self.is_partial = False
+        self.extensions = BackendExtensions(
+            [OverviewStream(self._describe)],
+            health=lambda: self.level,
+            alerts=lambda: self.alerts,
+            is_partial=lambda: self.is_partial,
+        )
         self._page_data = Overview(name, "PRODUCTION")
 
     def _describe(self) -> dict[str, Any]:

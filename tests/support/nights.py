@@ -32,6 +32,8 @@ class Night:
     sessions: int = 5
     observations: list[Observation] = field(default_factory=list)
     epoch: int = 0
+    is_leading: bool = True
+    index: int = 0
 
     def watch(self, seconds: int, *, is_silent: bool = False) -> None:
         """Tick every second, and report every five unless `is_silent`."""
@@ -39,8 +41,9 @@ class Night:
             self.now_s += 1
             self.observations.append(tick(self.now_s * NS))
             if second % 5 == 0 and not is_silent:
-                index = self.now_s - START_S
+                index = self.index = self.now_s - START_S if self.is_leading else self.index
                 role = {"node_id": "node1", "state": "Leader", "leader": "node1", "peers": self.peers}
+                role |= {} if self.is_leading else {"state": "Candidate", "leader": ""}
                 self._send("status", role | {"term": self.term, "commit_index": index, "last_applied": index})
                 uptime = f"{self.now_s - self.started_s}s"
                 self._send("uptime", {"current_uptime": uptime, "total_sessions": self.sessions})

@@ -5,6 +5,7 @@ import json
 import os
 import random
 import sys
+import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -837,3 +838,28 @@ async def test_second_save_after_cancelling(open_on_errors: Opener, tmp_path: Pa
 
     assert "late problem" in await saved_text(dialog, tmp_path / f"second{file_format.suffix}")
     assert not (tmp_path / "first.csv").exists()
+
+
+@pytest.mark.slow
+async def test_preview_does_not_wait_for_what_changed(
+    qtbot: QtBot, replay: Replay, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    may_finish = threading.Event()
+
+    def summary_lines(_history, _notes, _zone, progress):
+        progress(0.4)
+        may_finish.wait()
+        return ["queue: 1 → 9"]
+
+    monkeypatch.setattr("helios_desktop.core.export.exporter.summary_lines", summary_lines)
+    dialog = open_dialog(qtbot, replay, Query())
+    user.click(dialog.formats.buttons[Format.MARKDOWN])
+    try:
+        await until(lambda: dialog.preview_note.text().endswith("40%"))
+        assert "## Timeline" in preview_of(dialog)
+        assert dialog.copy.isEnabled()
+    finally:
+        may_finish.set()
+
+    await until(lambda: "queue: 1 → 9" in preview_of(dialog))
+    assert dialog.preview_note.text().startswith("first ")

@@ -56,8 +56,12 @@ def test_chip_overflow_menu(qtbot: QtBot) -> None:
     assert visible_chips() == ["Faults 2", "Elections 0", "Membership 0", "Errors 12k", "Snapshots 0"]
     assert chips.more.isHidden()
 
-    # A selected chip has priority when space is limited.
+    # Chips without events go first.
     errors = chips.buttons[RowKind.ERRORS]
+    chips.resize(chips.buttons[RowKind.FAULTS].width() + errors.width() + chips.more.sizeHint().width() + 30, 40)
+    assert visible_chips() == ["Faults 2", "Errors 12k"]
+
+    # A selected chip has priority when space is limited.
     user.click(errors)
     chips.resize(errors.width() + chips.more.sizeHint().width() + 20, 40)
     assert visible_chips() == ["Errors 12k"]

@@ -11,6 +11,7 @@ from tests.support.fakes import FakeCluster
 from tests.support.nights import CHANGES, Night, evening, eventful_night
 from tests.support.qt import user
 from tests.support.qt.fakes import show
+from tests.support.qt.graphs import ensure_drawn, run
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
@@ -120,3 +121,36 @@ async def test_click_on_the_row_unfolds_and_opens_it(window: MainWindow) -> None
 
     assert window.view.nav_state.row == timeline.page.comparisons[-1]
     assert any(line.row.is_election and line.is_inside for line in timeline.model.lines)
+
+
+async def test_calm_headline_links_to_the_last_outage(window: MainWindow) -> None:
+    night = Night()
+    night.connect()
+    night.watch(60)
+    night.is_leading = False
+    night.watch(60)
+    night.is_leading = True
+    night.watch(120)
+
+    heading = await show_night(window, night)
+    window.panels.header.refresh()
+    (outage,) = (row for row in window.view.periods if row.outage)
+    assert heading.changes.text().endswith(f", {outage.outage.phrase} ›")
+
+    user.click(heading.changes)
+
+    await until(lambda: window.view.nav_state.incident)
+    assert window.view.nav_state.incident.incident.key == outage.incident.key
+
+
+async def test_third_graph_leaves_latency_its_height(window: MainWindow, live: FakeCluster) -> None:
+    window.resize(1_280, 800)
+    run(live, 20)
+    show(window.view, live.monitor)
+    window.panels.charts.shown.choose(["latency", "commit_rate", "lag"])
+    QApplication.sendPostedEvents()
+
+    first, *others = (layout.area.height() for layout in ensure_drawn(window.panels.charts).drawn)
+
+    assert first >= 180
+    assert [height >= 55 for height in others] == [True, True]

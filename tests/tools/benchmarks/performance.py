@@ -11,16 +11,13 @@ DOCS: Final = Path(__file__).parents[3] / "docs"
 PAGE: Final = """\
 # Performance
 
-The window is compared with a bare PySide6 and pyqtgraph window, the recorder with Prometheus, and the gateway with
-plain aiohttp. Both sides of each ratio (`×`) come from the same run. Absolute values depend on the machine.
+Both sides of each ratio (`×`) come from the same run. Absolute values depend on the machine.
 
 ## Results
 
 {table}
 
-Times are CPU times, except for the first two starts, the UI pause and the alert delay. The *bad week* is seven days of
-three Helios nodes, including one night with an election every 20 s and one with an error every second. The window
-pauses when it first draws a long range of it.
+Times are CPU times, except for the first two starts, the UI pause and the alert delay.
 
 {measured}
 
@@ -33,17 +30,18 @@ pauses when it first draws a long range of it.
 
 ## Running the benchmarks
 
-Run `make bench` on an idle machine, or `make bench ARGS='zoom idle'` for specific benchmarks. Add `--save` to `ARGS` to
-update this page. `memory-growth`, `bad-week` and `wide-week` are slow, and run only when named.
+Run `make bench` on an idle machine. `ARGS='zoom --save'` runs one benchmark, and updates this page.
+`memory-growth`, `bad-week` and `wide-week` are slow, and run only when named.
 
 {methods}
 """
 METHODS: Final = {
-    "zoom": "The demo or a noisy recording, and bare plots with the same size and number of lines. Includes painting.",
+    "zoom": "The demo or a noisy recording, and as many bare pyqtgraph lines of that size. Includes painting.",
     "pointer": "The demo's graphs. The bare window moves one cursor line per plot. Includes painting.",
     "idle": "Each window shows and records three nodes. The bare window has the same size, and redraws every second.",
     "start": "A warm start. The demo's time includes simulating and recording five minutes of history.",
-    "bad-week": "Times last until the app is idle again. The crash is simulated by removing the final checkpoint. "
+    "bad-week": "Three Helios nodes, with one night of an election every 20 s and one of an error every second. "
+    "Times last until the app is idle again. The crash is simulated by removing the final checkpoint. "
     "The search is for a rare commit index, and `jq` reads the same messages from a plain file.",
     "wide-week": "A week of three gateways with 64 metrics each, which keep sending.",
     "one-cluster": "A recorder and Prometheus (scraping every second) monitor the same real etcd for 30 s.",
