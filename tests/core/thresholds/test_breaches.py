@@ -74,6 +74,14 @@ def test_each_graph_alerts(key: str, threshold: Threshold, values: dict, worst: 
     assert cluster.statuses == ["active"]
 
 
+@pytest.mark.parametrize(("value", "text"), [(200.2, "just above 200 ms"), (201, "201 ms")])
+def test_rounding_does_not_hide_a_breach(value: float, text: str) -> None:
+    cluster = ThresholdCluster({LATENCY: Threshold(above=200)})
+    cluster.report(3, latency=value)
+
+    assert " ".join(cluster.state.breaches[LATENCY].worst_text.split()) == text
+
+
 def test_slowest_follower_counts() -> None:
     key = "latency:append_entries:p50"
     cluster = ThresholdCluster({key: Threshold(above=20, for_s=3)})
