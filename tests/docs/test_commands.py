@@ -56,7 +56,7 @@ def test_commands_for_a_real_etcd_are_valid() -> None:
     lines = [line for block in blocks("shell") for line in block.splitlines() if not line.startswith("ssh ")]
     assert lines
     for line in lines:
-        program, *arguments = shlex.split(line.removeprefix("sudo "), comments=True)
+        program, *arguments = shlex.split(line.removeprefix("sudo ").partition(" | ")[0], comments=True)
         assert program.endswith("helios-desktop")
         parse(arguments)
 

@@ -47,8 +47,7 @@ def test_each_row_is_in_one_group_and_only_repeats_share_one(row_specs: list[tup
         for first, second in pairwise(row for row in rows if (row.kind, row.text) == (RowKind.ERRORS, text)):
             assert (group_of[first] == group_of[second]) is (second.at_ns - first.at_ns <= REPEAT_NS)
     for first, second in pairwise(row for row in rows if row.kind is RowKind.SNAPSHOTS):
-        between = [group for group in groups if first.position < group.row.position < second.position]
-        assert (group_of[first] == group_of[second]) is (not between)
+        assert group_of[first] == group_of[second]
     for group_row, member_rows in groups:
         assert {row.kind for row in member_rows} == {group_row.kind}
         assert len(member_rows) == 1 or group_row.kind not in LANDMARKS - {RowKind.ELECTIONS}

@@ -28,11 +28,12 @@ async def test_wait_ends_after_the_save(tmp_path):
         assert read_log(store.path).keys() == log.keys()
 
 
-async def test_last_change_is_saved_on_cancellation(tmp_path):
+async def test_last_change_is_saved_on_cancellation(tmp_path, monkeypatch):
+    monkeypatch.setattr(LogStore, "run", lambda _store: asyncio.Event().wait())  # it does not get its turn
     log, settings = log_with_an_alert()
     notifier = Notifier(lambda: settings, tmp_path / "log.json")
     task = asyncio.create_task(notifier.run())
-    await asyncio.sleep(0)  # the task starts, but its own tasks do not
+    await asyncio.sleep(0)
 
     notifier.merge(log)
     task.cancel()
