@@ -15,8 +15,7 @@ _BINS_S: Final = (5, 10, 20, 30, 60, 120, 300, 600, 900, 1_800, HOUR_S)
 _MAX_BINS: Final = 400
 _WAVE_PER_HOUR: Final = 0.25
 """Share by which the daily rhythm may move a line in an hour."""
-_MIN_FIT: Final = 0.7
-"""A line that correlates less with its best step or ramp only goes up and down."""
+_MIN_FIT: Final = 0.7  # a line that correlates less with its best step or ramp only goes up and down
 _CLEAN_FIT: Final = 0.95
 
 
