@@ -27,10 +27,8 @@ async def lines_of(window: MainWindow, fake: FakeCluster) -> list[Line]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("second_error", "counts"), [("disk full", [2]), ("lease lost", [1, 1])])
-async def test_only_displayed_rows_split_snapshots(
-    window: MainWindow, live: FakeCluster, second_error: str, counts: list[int]
-) -> None:
+@pytest.mark.parametrize("second_error", ["disk full", "lease lost"])
+async def test_other_rows_do_not_split_snapshots(window: MainWindow, live: FakeCluster, second_error: str) -> None:
     for index, error in ((100, "disk full"), (200, second_error)):
         live.wait(1)
         live.frame("node1", "snapshot", {"index": index, "size_bytes": 1})
@@ -39,7 +37,7 @@ async def test_only_displayed_rows_split_snapshots(
 
     lines = await lines_of(window, live)
 
-    assert [len(line.grouped) or 1 for line in lines if line.row.kind is RowKind.SNAPSHOTS] == counts
+    assert [len(line.grouped) or 1 for line in lines if line.row.kind is RowKind.SNAPSHOTS] == [2]
     assert (lines[0].row.kind, lines[0].row.at_ns) == (RowKind.ERRORS, live.now_ns)
 
 
