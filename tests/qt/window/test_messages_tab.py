@@ -138,6 +138,7 @@ async def test_header_stays_still(window: MainWindow, live: FakeCluster, width: 
         parts = (part for part in header.findChildren(QWidget) if part.isVisible())
         return {part: QRect(part.mapTo(header, QPoint()), part.size()) for part in parts}
 
+    live.frame("node1", "error", {"error": "first"})  # a kind's first event can bring its chip out of the menu
     window.resize(width, 800)
     await settle(window)
     before = places()

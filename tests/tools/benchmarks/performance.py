@@ -43,7 +43,7 @@ METHODS: Final = {
     "bad-week": "Three Helios nodes, with one night of an election every 20 s and one of an error every second. "
     "Times last until the app is idle again. The crash is simulated by removing the final checkpoint. "
     "The search is for a rare commit index, and `jq` reads the same messages from a plain file.",
-    "wide-week": "A week of three gateways with 64 metrics each, which keep sending.",
+    "wide-week": "A week of three gateways with 64 metrics each.",
     "one-cluster": "A recorder and Prometheus (scraping every second) monitor the same real etcd for 30 s.",
     "several-recorders": "One real etcd under 40 names, polled every 2 s. CPU time is scaled up for skipped polls.",
     "hundred-clusters": "One real etcd under 100 names. Memory includes the growth until the graphs are full.",
