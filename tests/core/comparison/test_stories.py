@@ -217,3 +217,13 @@ def test_spike_does_not_replace_a_lasting_fall(spike_h):
     times = np.arange(0, 6 * HOUR, 15)
     queue = np.where(abs(times - spike_h * HOUR) < 900, 900, np.where(times < 3 * HOUR, 100, 20))
     assert told(history(times, queue=queue))[1].startswith("queue: 100 → 20")
+
+
+def test_week_has_no_more_steps_than_a_day():
+    times = np.arange(0, 7 * DAY, 60)
+    assert summary_comparison(history(times, queue=noise(times, nodes=1))).step_ns == 7 * 5 * NS
+
+
+def test_value_that_turns_negative_has_no_percentage():
+    times = np.arange(0, 600, 5)
+    assert "10 → -10 (changed)" in told(history(times, balance=np.where(times < 300, 10, -10)))[1]
