@@ -98,11 +98,13 @@ def _change(sampled: SampledGraphs, graph: GraphDefinition, rule: Rule, is_judge
     alike = [result for result in results if result[1].direction == results[0][1].direction != 0] or results[:1]
     name, verdict = alike[(len(alike) - 1) // 2]
     names = list(dict.fromkeys([name, *(other for other, _verdict in alike)]))
-    if len(alike) >= max(2, len(results), sampled.node_count - graph.is_followers_only):
+    if len(lines) == 1 or verdict.outcome is Outcome.TOO_LITTLE:
+        names = []
+    elif len(alike) >= max(2, len(results), sampled.node_count - graph.is_followers_only):
         names = ["all followers" if graph.is_followers_only else "all nodes"]
     top_name, top = alike[0]
     remark = f"{top_name} reached {graph.value_text(top.after or 0)}" if rank(verdict)[1] - rank(top)[1] > 1 else ""
-    return GraphChange(graph, verdict, names * (len(lines) > 1 and verdict.outcome is not Outcome.TOO_LITTLE), remark)
+    return GraphChange(graph, verdict, names, remark)
 
 
 def _by_rank(lines: Mapping[str, Array]) -> Iterator[tuple[str, Array]]:

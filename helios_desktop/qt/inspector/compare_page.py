@@ -150,12 +150,15 @@ class ComparePage(DetailsPage):
         if not comparison.changes:
             needs = "the range needs at least 4" if comparison.ranges.is_within else "both ranges need the same 2"
             return body + paragraph("", f"Too little data: {needs}\N{NO-BREAK SPACE}min.")
+        return body + self._table(result, zone) + (tally if comparison.changed else "")
 
+    def _table(self, result: _Result, zone: Zone) -> str:
+        comparison = result.comparison
         rows = [_row(COMPARISON_HEAD, is_dimmed=True)]
         for number, change in enumerate(comparison.changes):
             name, *values = change_cells(change)
             is_dimmed = not change.verdict.outcome.is_change
-            rows.append(_row([view.names.shorten(name), *values], is_dimmed=is_dimmed, link=f"graph:{number}"))
+            rows.append(_row([self._view.names.shorten(name), *values], is_dimmed=is_dimmed, link=f"graph:{number}"))
             if when := onset_text(comparison, change, zone, result.notes):
                 rows.append(
                     f'<tr><td colspan="4" class="value" style="padding:0 0 6px 12px">{html.escape(when)}</td></tr>'
@@ -163,8 +166,7 @@ class ComparePage(DetailsPage):
         if comparison.counts:
             rows.append(_row(("Count", "Before", "After", ""), is_dimmed=True))
         rows += (_row((label, f"{old:,}", f"{new:,}", ""), is_dimmed=False) for label, old, new in comparison.counts)
-        table = f'<table width="100%" cellspacing="0" cellpadding="0">{"".join(rows)}</table>'
-        return body + table + (tally if comparison.changed else "")
+        return f'<table width="100%" cellspacing="0" cellpadding="0">{"".join(rows)}</table>'
 
     def _choices(self, result: _Result) -> str:
         links = []

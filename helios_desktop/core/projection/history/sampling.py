@@ -26,7 +26,7 @@ from helios_desktop.core.projection.history.series import (
 )
 from helios_desktop.core.projection.history.series_store import SeriesStore, origin_of
 from helios_protocol.messages import Latency, PeerLatency, Stats
-from helios_protocol.timestamps import NS
+from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
 _CATCH_UP_NS: Final = 300 * NS
@@ -190,20 +190,23 @@ def _sample_ranges(store: SeriesStore, before: ClusterState, after: ClusterState
         return  # any series that this message invalidates is ended on the next tick
 
     reporter = find_range_reporter(after)
-    reported_latency = None if reporter is None else reporter.report.latency
-    sent_s = None if reported_latency is None else reported_latency.at_ns / NS
-    by_rpc = stats_by_rpc(reported_latency)
+    _end_or_resume_ranges(store, reporter, after.now_ns)
+    if is_new and reporter is not None and reporter is observer and not reporter.connection.is_catching_up:
+        _add_ranges(store, after, old_observer or reporter, reporter)
+
+
+def _end_or_resume_ranges(store: SeriesStore, reporter: ObserverState | None, now_ns: EpochNs) -> None:
+    latency = None if reporter is None else reporter.report.latency
+    sent_s = None if latency is None else latency.at_ns / NS
+    by_rpc = stats_by_rpc(latency)
     origin = None if reporter is None else origin_of(reporter)
     new_role = None if reporter is None else role_since_latency(reporter)
     for key, series in store.of_kinds("rpc_range", "sender"):
         is_reset = key.name in by_rpc and not by_rpc[key.name].count
         if series.origin != origin or is_reset or (new_role in _NOT_LEADING and _is_replication(key)):
-            series.end(after.now_ns / NS)
+            series.end(now_ns / NS)
         elif key.is_state and series.last_s == sent_s and new_role is None:  # a later term revives no old value
             series.resume()
-
-    if is_new and reporter is not None and reporter is observer and not reporter.connection.is_catching_up:
-        _add_ranges(store, after, old_observer or reporter, reporter)
 
 
 def _add_ranges(store: SeriesStore, state: ClusterState, old_observer: ObserverState, observer: ObserverState) -> None:
