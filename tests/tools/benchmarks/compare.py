@@ -4,7 +4,6 @@ Run as a script, it prints the CPU time and the growth of its peak memory in MB.
 """
 
 import random
-import resource
 import sys
 import tempfile
 import time
@@ -20,7 +19,7 @@ from helios_desktop.plugins import register_plugins
 from tests.support.plain_history import DAY_S, record_plain
 from tests.tools.benchmarks.bad_week import empty_start
 from tests.tools.benchmarks.figure import Figure
-from tests.tools.benchmarks.process import output
+from tests.tools.benchmarks.process import output, peak_mib
 
 
 def measure(is_tiny: bool) -> list[Figure]:
@@ -44,7 +43,7 @@ def many_values(at_s: int, rng: random.Random) -> dict[str, float]:
 
 
 def _print_cost(journal: Path) -> None:
-    before = resource.getrusage(resource.RUSAGE_SELF)
+    before_mib = peak_mib()
     begun_s = time.process_time()
     with JournalReader(journal) as reader:
         since_ns, until_ns = span = reader.span_ns() or (0, 0)
@@ -53,7 +52,7 @@ def _print_cost(journal: Path) -> None:
         comparison = compare(History(span, read_timeline(reader), partial(read_periods, reader)), ranges)
 
     assert len(comparison.changes) == 64 + 2, comparison
-    print(time.process_time() - begun_s, (resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before.ru_maxrss) / 1e3)
+    print(time.process_time() - begun_s, (peak_mib() - before_mib) * 2**20 / 1e6)
 
 
 if __name__ == "__main__":

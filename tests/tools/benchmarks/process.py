@@ -57,14 +57,22 @@ def _command(module: str, arguments: tuple[str, ...]) -> list[str]:
 
 def own_mib() -> float:
     """Return this process's RSS in MiB, excluding file-backed pages, which the kernel can evict at any time."""
-    status = Path("/proc/self/status").read_text()
-    return int(status.partition("RssAnon:")[2].split()[0]) / 1024
+    return _status_mib("self", "RssAnon")
+
+
+def peak_mib() -> float:
+    """Return this process's highest RSS in MiB. `ru_maxrss` would start from that of its parent."""
+    return _status_mib("self", "VmHWM")
 
 
 def resident_mib(pid: int) -> float:
     """Return a process's RSS in MiB, including file-backed pages."""
-    status = Path(f"/proc/{pid}/status").read_text()
-    return int(status.partition("VmRSS:")[2].split()[0]) / 1024
+    return _status_mib(str(pid), "VmRSS")
+
+
+def _status_mib(process: str, field: str) -> float:
+    status = Path("/proc", process, "status").read_text()
+    return int(status.partition(f"{field}:")[2].split()[0]) / 1024
 
 
 def cpu_s(pid: int) -> float:

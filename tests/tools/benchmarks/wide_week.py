@@ -4,7 +4,6 @@ import asyncio
 import json
 import os
 import random
-import resource
 import sys
 import tempfile
 import time
@@ -30,7 +29,7 @@ from tests.support.qt.graphs import tiles
 from tests.tools.benchmarks.bad_week import cost_s, drive, empty_start, save_cluster
 from tests.tools.benchmarks.compare import many_values
 from tests.tools.benchmarks.figure import Figure, Peer
-from tests.tools.benchmarks.process import ROOT
+from tests.tools.benchmarks.process import ROOT, peak_mib
 from tests.tools.benchmarks.whole_program import assert_drawn
 
 _WEEK_S: Final = 7 * DAY_S
@@ -108,7 +107,7 @@ def _use(window: MainWindow) -> Iterator[int]:
 
     assert_drawn(charts, lines=2, points=1)
     assert not any(period.is_reduced for period in charts.data.periods)
-    print(json.dumps(usage | {"memory": resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1_024}))
+    print(json.dumps(usage | {"memory": peak_mib()}))
 
 
 if __name__ == "__main__":
