@@ -206,3 +206,18 @@ def test_short_absences_without_a_change_share_a_line(length_s: int, is_compared
     assert len(groups) == lines
     assert groups[0].row.at_ns == rows[1].at_ns
     assert [row for group in groups for row in group.rows] == rows[::-1]
+
+
+def test_summary_sums_up_the_nights_without_a_change(tmp_path):
+    night = eventful_night()
+    for _night in range(6):
+        night.sleep()
+        night.watch(20)
+    with recorded_timeline(night.observations, tmp_path / "week.helios") as timeline:
+        summary = summarize_recording(timeline)
+
+    changed, unchanged = map(plain_numbers, build_summary(summary, [], UTC).lists["Meanwhile"])
+
+    assert changed.endswith(CHANGES)
+    assert "5 d not monitored, in 6 breaks since " in unchanged
+    assert unchanged.endswith(": no change found.")
