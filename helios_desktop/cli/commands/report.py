@@ -39,14 +39,17 @@ async def command(*, source: ResolvedSource, bounds: TimeRange, **values: Any) -
 async def report(source: Path | LiveCluster, options: ExportOptions, *, err: TextIO) -> int:
     """Write an incident report for `source` and return the exit code. Raises `CommandError`."""
 
-    def write(part: ExportedPart, target: Destination, progress: Progress) -> None:
+    def write(part: ExportedPart, target: Destination, progress: Progress) -> str:
         times = resolve_range(part.path, part.bounds, options.zone)
         chosen = EventFilter(types=options.types, since_ns=times.since_ns, until_ns=times.until_ns)
-        write_report(target, part.path, chosen, zone=options.zone, progress=progress, asked=options.bounds.asked(times))
+        asked = options.bounds.asked(times)
+        return write_report(target, part.path, chosen, zone=options.zone, progress=progress, asked=asked)
 
     with output_file(options.path) as target:
         async with recorded_part(source, options, err) as part:
-            await run_job(partial(write, part, target), "writing", err=err)
+            warning = await run_job(partial(write, part, target), "writing", err=err)
+    if warning:
+        print_message(err, warning)
     if target == options.path:
         print_message(err, f"saved the report to {options.path}")
     return part.code

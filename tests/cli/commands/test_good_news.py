@@ -58,6 +58,7 @@ async def test_unrecorded_time_is_a_gap_but_the_future_is_not(tmp_path, monkeypa
 
     assert await run(["export", source, *times, "--out", str(tmp_path / "run.jsonl")]) == 0
     assert await run(["report", source, *times, "--out", str(tmp_path / "run.html")]) == 0
+    assert "The report has 2 gaps, the first at" in capsys.readouterr().err
     assert await run(["incidents", source, *times]) == 0
 
     meta = json.loads((tmp_path / "run.jsonl").read_text().splitlines()[0])
