@@ -62,5 +62,5 @@ class ListedValues:
 
 
 def _is_skipped(graph: GraphDefinition, data: VisibleData) -> bool:
-    name = graph.metric and graph.metric.name
-    return any(key.name == name for period in data.periods for key in period.skipped)
+    metric = graph.metric
+    return metric is not None and any(key.name == metric.name for period in data.periods for key in period.skipped)

@@ -33,7 +33,6 @@ _MAX_QUOTE_LENGTH: Final = 10_000
 
 Gaps = tuple[Gap, ...]
 
-"""Time without a WebSocket status after which the status is requested over REST."""
 OTHER_TYPES: Final = "other"
 _RATE_WINDOW_NS: Final = 10 * NS
 _UNSUBSCRIBED_NS: Final = 2 * STATUS_PERIOD_NS
