@@ -424,6 +424,15 @@ async def test_filter_error_messages(driver: WindowDriver) -> None:
     assert driver.rows.accessibleDescription() == "No rows match."
 
 
+async def test_empty_search_at_a_recorder_says_how_far_back_it_looked(driver, monkeypatch):
+    monkeypatch.setattr(type(driver.fake.monitor), "is_relayed", True)
+
+    driver.header.choose(EventFilter(text="absent"))
+    await driver.settle()
+
+    assert driver.rows.accessibleDescription() == "No rows match. Only the recorder's last 24\xa0h were loaded."
+
+
 @pytest.mark.slow
 async def test_filter_key_and_value_completion(driver: WindowDriver) -> None:
     user.press(driver.window, "Ctrl+F")
