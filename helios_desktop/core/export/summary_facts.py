@@ -3,14 +3,14 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from heapq import nlargest
 from operator import attrgetter
 from typing import Final
 
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.export.summary_events import MAX_ITEMS
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.times import RangeNs
-from helios_desktop.core.text.formatting import Zone
-from helios_desktop.core.timeline.grouping import breaks_row
 from helios_desktop.core.timeline.range_summary import RangeSummary, RankedIncident
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.sorting import sorted_names
@@ -82,14 +82,20 @@ class SummaryFacts:
         # A run that never reached a server says nothing about it. That time is a gap.
         return set() if None in early_nodes or not early_nodes else state.members.keys() - early_nodes
 
-    def comparisons(self, zone: Zone) -> list[Row]:
-        """Return the rows of the absences. Those without a change share one."""
-        rows = self.summary.comparisons[::-1]
-        unchanged_rows = [row for row in rows if row.absence and row.absence.is_unchanged]
-        if len(unchanged_rows) < 2:
-            return list(rows)
-        other_rows = [row for row in rows if not (row.absence and row.absence.is_unchanged)]
-        return [*other_rows, breaks_row(zone, unchanged_rows)]
+    @property
+    def unchanged_count(self) -> int:
+        """The number of absences without a change, or 0 for a single one, which is listed like the others."""
+        count = sum(map(_is_unchanged, self.summary.comparisons))
+        return count if count > 1 else 0
+
+    @property
+    def listed_comparisons(self) -> list[Row]:
+        """The rows of the absences to list, oldest first. Of too many, the newest with changes are chosen."""
+        rows = self.summary.comparisons
+        if self.unchanged_count:
+            rows = [row for row in rows if not _is_unchanged(row)]
+        listed_rows = nlargest(MAX_ITEMS, rows, key=lambda row: (bool(row.absence and row.absence.changes), row.at_ns))
+        return sorted(listed_rows, key=attrgetter("position"))
 
     @property
     def other_rows(self) -> Sequence[Row]:
@@ -105,3 +111,7 @@ class SummaryFacts:
             if row is not subject and row.key not in named_keys
             if row.kind is not RowKind.STEPS and row.overlaps(within)
         ]
+
+
+def _is_unchanged(row: Row) -> bool:
+    return row.absence is not None and row.absence.is_unchanged

@@ -208,16 +208,28 @@ def test_short_absences_without_a_change_share_a_line(length_s: int, is_compared
     assert [row for group in groups for row in group.rows] == rows[::-1]
 
 
-def test_summary_sums_up_the_nights_without_a_change(tmp_path):
-    night = eventful_night()
-    for _night in range(6):
+@pytest.mark.parametrize(
+    ("nights", "listed_count", "rest"),
+    [
+        ("CU", 2, []),
+        ("UUU", 0, ["No change was found after 3 breaks in monitoring."]),
+        ("UCUCU", 2, ["No change was found after 3 other breaks in monitoring."]),
+        ("UUCCCCCCC", 5, ["and 2 more", "No change was found after 2 other breaks in monitoring."]),
+    ],
+)
+def test_summary_counts_the_nights_without_a_change(nights, listed_count, rest, tmp_path):
+    night = Night()
+    night.connect()
+    night.watch(30)
+    for kind in nights:
         night.sleep()
+        if kind == "C":  # a change
+            night.term += 1
         night.watch(20)
     with recorded_timeline(night.observations, tmp_path / "week.helios") as timeline:
         summary = summarize_recording(timeline)
 
-    changed, unchanged = map(plain_numbers, build_summary(summary, [], UTC).lists["Meanwhile"])
+    items = list(map(plain_numbers, build_summary(summary, [], UTC).lists["Meanwhile"]))
 
-    assert changed.endswith(CHANGES)
-    assert "5 d not monitored, in 6 breaks since " in unchanged
-    assert unchanged.endswith(": no change found.")
+    assert sum("20 h not monitored" in item for item in items) == listed_count
+    assert items[listed_count:] == rest
